@@ -57,7 +57,7 @@ nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<s
       Vector3 motion =
           calibration.is_none() ? interval.delta : segments[k]->corrected_motion(at, calibrations[k]);
       Matrix3 known = factors.empty() ? interval.information : interval.information_with(factors[k]);
-      apply_accidents(own, at, interval.gyro, motion, known);
+      apply_accidents(own, at, interval.gyro || segments[k]->is_gyro_aided, motion, known);
       delta.insert(delta.end(), motion.data(), motion.data() + 3);
       information.insert(information.end(), known.data(), known.data() + 9);
     }
@@ -126,6 +126,8 @@ void bind_segments(nb::module_& m) {
       .def_ro("epoch", &Segment::epoch)
       .def_rw("number", &Segment::number)
       .def_rw("rested_at", &Segment::rested_at)
+      .def_rw("is_gyro_aided", &Segment::is_gyro_aided)
+      .def("senses_turn", &Segment::senses_turn, "stamp"_a)
       .def_prop_ro("first", &Segment::first)
       .def_prop_ro("last", &Segment::last)
       .def_prop_ro("end", &Segment::end)

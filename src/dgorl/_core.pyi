@@ -293,6 +293,8 @@ class Segment:
     Keyframe k is at k / 2 seconds, and preintegrated odometry connects successive keyframes.
     """
 
+    is_gyro_aided: bool
+    """Whether the declared odometry type says that the turns come from a gyro."""
     rested_at: float
     """The time in seconds at which the robot's gyro first measured its bias at rest, or infinity."""
     number: int
@@ -311,6 +313,8 @@ class Segment:
     @property
     def end(self) -> float:
         """The time at which the odometry of this trajectory segment ends, in seconds."""
+    def senses_turn(self, stamp: float) -> bool:
+        """Return whether the turn just before ``stamp`` seconds is real even if the wheels slip or stall."""
     def covered_until(self, stamp: float) -> float:
         """Return the time up to which this trajectory segment has odometry, as of the time ``stamp``.
 

@@ -281,6 +281,7 @@ std::shared_ptr<Segment> Segment::restarted() const {
   auto segment = std::make_shared<Segment>(begin, epoch);
   segment->first_ = first_;
   segment->number = number;
+  segment->is_gyro_aided = is_gyro_aided;
   return segment;
 }
 

@@ -51,6 +51,7 @@ class Segment {
   std::int64_t number = -1;  // the index by which the caller's arrays refer to this segment
   // The time at which the robot's gyro first measured its bias at rest, or infinity.
   double rested_at = -std::numeric_limits<double>::infinity();
+  bool is_gyro_aided = false;  // whether the declared odometry type says that its turns come from a gyro
 
   bool empty() const { return pieces_.empty(); }
   std::int64_t first() const { return first_; }
@@ -66,6 +67,8 @@ class Segment {
 
   // Whether a gyro measured the turn just before a timestamp.
   bool uses_gyro(double stamp) const;
+  // Whether that turn is real even if the wheels slip or stall.
+  bool senses_turn(double stamp) const { return is_gyro_aided || uses_gyro(stamp); }
   TurnSource turn_source(bool gyro, double stamp) const {
     return !gyro               ? TurnSource::kOdometry
            : stamp < rested_at ? TurnSource::kGyroBeforeRest

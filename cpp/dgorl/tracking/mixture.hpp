@@ -19,6 +19,7 @@ namespace dgorl {
 // What the odometry of one member has shown so far.
 struct OdometryRecord {
   bool has_gyro = false;                 // whether a gyro has measured its last turn
+  bool senses_turn = false;              // see Segment::senses_turn
   double moving = 0.0, repeating = 0.0;  // as in OdometrySum
   bool is_commanded = false;             // whether the repeats have counted as evidence
   bool is_slow = false;                  // whether its present speed may be creep

@@ -106,7 +106,7 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
         ahead = mixture.calibration_of(h, k)
                     .with_turn_from(sources[k])
                     .corrected_motion(ahead, now - mixture.members[k].stamp);
-      if (h.choices.is_stalled(k)) ahead = in_stall(ahead, sources[k] != TurnSource::kOdometry);
+      if (h.choices.is_stalled(k)) ahead = in_stall(ahead, mixture.members[k].odometry_record.senses_turn);
       const Vector2 move = body.pose.rotate(ahead.head<2>());
       poses.mean.segment<3>(3 * k) = body.pose.vec() + Vector3(move.x(), move.y(), ahead.z());
       for (int axis = 0; axis < 3; ++axis) {

@@ -33,7 +33,7 @@ int odometry_state(const Mixture& mixture, const SensorPlace& place, int paramet
 SensorMotion move_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay) {
   const auto value = [&](int k) { return h.gaussian.value(odometry_state(mixture, place, k)); };
   const bool is_stalled = h.choices.is_stalled(place.member);
-  const bool turns = !is_stalled || place.turn_scale == Calibration::kGyroScale;
+  const bool turns = !is_stalled || mixture.members[place.member].odometry_record.senses_turn;
   const double speed_scale = mixture.stands(h, place.member) ? 0.0 : std::exp(value(Calibration::kForward)),
                turn_scale = turns ? std::exp(value(place.turn_scale)) : 0.0;
   const double earlier = value(Calibration::kLag) + h.gaussian.value(mixture.state_of(delay)) - place.shift;

@@ -107,7 +107,7 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
     // Only wheels that spin shake a stalled robot.
     const double duration = wheels == Wheels::kStalled ? step.sum.moving : step.duration;
     noise.diagonal() +=
-        accident_of(statistics, wheels, 0.0).variances(duration, member.odometry_record.has_gyro);
+        accident_of(statistics, wheels, 0.0).variances(duration, member.odometry_record.senses_turn);
   }
   // On average, the error of a heading arises halfway through the step.
   const Matrix3 back = inverse_adjoint(Pose(0.5 * motion.x(), 0.5 * motion.y(), 0.5 * motion.z()));
@@ -201,7 +201,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
       if (!turns)
         for (const int scale : Calibration::kTurnScales) motions[k].by_parameters.col(scale).setZero();
       if (mixture.stands(h, k))
-        stop(motions[k], !h.choices.is_stalled(k) || steps[k].source != TurnSource::kOdometry);
+        stop(motions[k], !h.choices.is_stalled(k) || mixture.members[k].odometry_record.senses_turn);
       poses[k] = h.pose(k);
       moves[k] = poses[k].rotate(motions[k].motion.head<2>());
       const Pose halfway(0.0, 0.0, poses[k].theta + 0.5 * motions[k].motion.z());

@@ -62,6 +62,7 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       if (member.stamp >= until) continue;
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
       weigh_repeats(mixture, k, steps[k]);
+      member.odometry_record.senses_turn = component.members[k].segment->senses_turn(until);
       double& moved_at = member.odometry_record.moved_at;
       moved_at = is_parked(steps[k].delta, until - member.stamp) ? std::min(moved_at, member.stamp) : until;
       member.stamp = until;

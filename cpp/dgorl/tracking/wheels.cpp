@@ -24,9 +24,9 @@ void change_wheels(const Mixture& mixture, Hypothesis& h, int member, Wheels bef
   if (after != Wheels::kRolling)
     h.accidents.emplace_back(member, accident_of(mixture.model->statistics, after, now));
   if (before != Wheels::kStalled && after != Wheels::kStalled) return;
-  const bool has_gyro = mixture.members[member].odometry_record.has_gyro;
+  const bool senses_turn = mixture.members[member].odometry_record.senses_turn;
   // The robot stops or starts at some time between two trials.
-  const Vector3 doubted = kWheelTrialSpan * (twist - in_stall(twist, has_gyro));
+  const Vector3 doubted = kWheelTrialSpan * (twist - in_stall(twist, senses_turn));
   add_pose_noise(h, member, doubted * doubted.transpose() / 12.0);
 }
 
@@ -79,7 +79,7 @@ void try_recoveries(Mixture& mixture, int member, const Vector3& twist) {
     branch(Wheels::kRolling, cost);
     if (is_stalled ? may_be_lost(mixture) : may_stall(mixture, twist))
       branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.accident_change_cost);
-    if (before == Wheels::kLost && mixture.members[member].odometry_record.has_gyro)
+    if (before == Wheels::kLost && mixture.members[member].odometry_record.senses_turn)
       branch(Wheels::kLifted, statistics.lifting_cost);
     // Without this, an accident would last for as long as nothing measures the robot.
     mixture.hypotheses[k].weight += std::log1p(-std::exp(-cost));

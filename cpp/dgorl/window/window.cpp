@@ -36,8 +36,9 @@ class Sensors {
       const TurnSource source = member_.segment->turn_source(end.gyro, stamp);
       twist_ = delay_ > 0.0 ? member_.segment->recent_twist(stamp - delay_) : end.twist;
       const bool stands = is_stalled(member_.accidents, end.keyframe);
-      const Vector3 offset = stands ? in_stall(end.offset, end.gyro) : end.offset;
-      if (stands) twist_ = in_stall(twist_, end.gyro);
+      const bool senses_turn = end.gyro || member_.segment->is_gyro_aided;
+      const Vector3 offset = stands ? in_stall(end.offset, senses_turn) : end.offset;
+      if (stands) twist_ = in_stall(twist_, senses_turn);
       body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(offset, since, twist_) : offset;
       if (delay_ > 0.0 && !stands)
         body_ = (Pose(body_.data()) * member_.segment->earlier_pose(stamp, stamp - delay_)).vec();
@@ -161,7 +162,8 @@ void Window::add_member(const Member& member) {
                         ? member.segment->corrected_motion(span.first + k - 1, *member.calibration)
                         : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
-    apply_accidents(member.accidents, span.first + k - 1, step.gyro, delta.back(), information.back());
+    apply_accidents(member.accidents, span.first + k - 1, step.gyro || member.segment->is_gyro_aided,
+                    delta.back(), information.back());
   }
 }
 
@@ -175,7 +177,7 @@ void Window::add_link(std::size_t number, double limit) {
     const Segment& segment = *member.segment;
     auto [keyframe, offset] = segment.locate(stamp);
     const bool stands = is_stalled(member.accidents, keyframe);
-    if (stands) offset = Pose(in_stall(offset.vec(), segment.uses_gyro(stamp)).data());
+    if (stands) offset = Pose(in_stall(offset.vec(), segment.senses_turn(stamp)).data());
     if (stamp > limit || keyframe < spans[k].first || keyframe >= spans[k].first + spans[k].count)
       return {-1, offset.vec()};
     if (!member.calibration || stands) return {index(k, keyframe), offset.vec()};

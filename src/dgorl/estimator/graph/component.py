@@ -231,7 +231,7 @@ def locate(segment: Segment, stamp: float) -> tuple[int, Array]:
     """Return the keyframe that precedes ``stamp``, and the pose (3,) at ``stamp`` relative to that keyframe."""
     keyframe, offset = segment.core.locate(stamp)
     if segment.is_stalled(stamp):
-        return keyframe, np.array(in_stall(offset, has_gyro=segment.core.uses_gyro(stamp)))
+        return keyframe, np.array(in_stall(offset, has_gyro=segment.core.senses_turn(stamp)))
     if segment.calibration is not None:  # Relative poses refer to the body frame, so the lever arm does not apply.
         since, calibration = stamp - keyframe / KEYFRAMES_PER_SECOND, np.append(segment.calibration[:-2], (0.0, 0.0))
         if segment.core.uses_gyro(stamp):

@@ -78,7 +78,7 @@ def calibrated_twist(segment: Segment, calibration: Calibration, now: float) -> 
 def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_stalled: bool) -> tuple[Twist, bool]:
     """Return a robot's latest twist, and whether it is stalled with wheels that still report motion."""
     reported = calibrated_twist(segment, calibration, now)
-    twist = in_stall(reported, has_gyro=segment.core.uses_gyro(now)) if is_stalled else reported
+    twist = in_stall(reported, has_gyro=segment.core.senses_turn(now)) if is_stalled else reported
     return twist, is_stalled and dist(twist, reported) > STATISTICS.filter.least_stall_speed
 
 
@@ -139,7 +139,8 @@ class DeadReckoning:
         step = self._reported_step(robot, now, twist, elapsed)
         if step is None or robot not in self._stalled or robot not in self._anchors:
             return step
-        has_gyro = self._anchors[robot].gyro_turn is not None
+        anchor = self._anchors[robot]
+        has_gyro = self._tails[anchor.key].senses_turn(anchor.stamp)
         statistics = STATISTICS.filter
         motion = np.array(in_stall(step.motion, has_gyro=has_gyro))
         # The robot may get free at any time, and would then move as its wheels report.

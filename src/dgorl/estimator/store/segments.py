@@ -100,8 +100,9 @@ def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:
 class Trajectory:
     """All trajectory segments of one robot or beacon, built from its odometry."""
 
-    def __init__(self, robot: str, motion: Motion, beacon: bool = False) -> None:
+    def __init__(self, robot: str, motion: Motion, beacon: bool = False, *, is_gyro_aided: bool = False) -> None:
         self.robot, self.beacon = robot, beacon
+        self._is_gyro_aided = is_gyro_aided
         self.segments: list[Segment] = []
         self.cores: dict[SegmentKey, _core.Segment] = {}
         self._stated = motion.stated_covariance
@@ -164,6 +165,8 @@ class Trajectory:
         if (cores := self.core.segments) != [each.core for each in self.segments]:
             self.segments = [Segment(SegmentKey(self.robot, t.epoch, t.begin, self.beacon), t) for t in cores]
             self.cores = {each.key: each.core for each in self.segments}
+            for core in cores:
+                core.is_gyro_aided = self._is_gyro_aided
 
 
 def motion_values(motion: Motion) -> Array:

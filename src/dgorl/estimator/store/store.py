@@ -19,7 +19,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, Motion
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import SegmentKey, Trajectory, motion_values
@@ -347,7 +347,8 @@ class MeasurementStore:
             if robot not in self.trajectories:
                 beacon = robot in self.configuration.beacons
                 motion = Motion() if beacon else motion_settings(self.configuration, robot)
-                self.trajectories[robot] = Trajectory(robot, motion, beacon)
+                is_gyro_aided = declared_type(self.configuration, robot) == "gyro_aided"
+                self.trajectories[robot] = Trajectory(robot, motion, beacon, is_gyro_aided=is_gyro_aided)
                 self._cores[robot] = self.trajectories[robot].core
             rebuilt_since = self.trajectories[robot].add(odometry[robot])
             earliest_change = min(earliest_change, self._note_change(robot, odometry[robot], rebuilt_since))
