@@ -111,6 +111,13 @@ nb::object relative(nb::handle poses, nb::handle covariance, std::int64_t ego, d
   return nb::make_tuple(to_numpy(found), to_numpy(covariances), to_numpy(tangents));
 }
 
+std::vector<double> restarts_of(const Segment& segment) {
+  std::vector<double> out;
+  for (const OffPeriod& off : segment.off_periods())
+    if (std::isfinite(off.until)) out.push_back(off.until);
+  return out;
+}
+
 nb::object parked_steps(nb::handle delta) {
   std::vector<double> out;
   for (const Pose& step : to_poses(RowArgument<3>("delta", delta)))
@@ -132,6 +139,9 @@ void bind_segments(nb::module_& m) {
       .def_prop_ro("last", &Segment::last)
       .def_prop_ro("end", &Segment::end)
       .def("covered_until", &Segment::covered_until, "stamp"_a)
+      .def("reported_until", &Segment::reported_until, "stamp"_a)
+      .def("is_off", &Segment::is_off, "stamp"_a)
+      .def_prop_ro("restarts", &restarts_of)
       .def("uses_gyro", &Segment::uses_gyro, "stamp"_a)
       .def("next_odometry", &Segment::next_odometry, "stamp"_a)
       .def("tail", &Segment::tail, "stamp"_a)

@@ -182,8 +182,12 @@ nb::object odometry_spans(const Odometry& odometry) {
 void bind_store(nb::module_& m) {
   nb::class_<Odometry>(m, "Trajectory")
       .def(
-          "__init__", [](Odometry* self, nb::handle motion) { new (self) Odometry(motion_model(motion)); },
-          "motion"_a)
+          "__init__",
+          [](Odometry* self, nb::handle motion, bool stays) {
+            new (self) Odometry(motion_model(motion), stays);
+          },
+          "motion"_a, "stays_when_off"_a = false)
+      .def("stay_until", &Odometry::stay_until, "stamp"_a)
       .def_prop_ro("segments", [](const Odometry& self) { return self.trajectory().segments(); })
       .def_prop_ro("jumps", &Odometry::jumps)
       .def_prop_ro("spans", &odometry_spans)

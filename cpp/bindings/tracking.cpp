@@ -246,6 +246,13 @@ std::vector<double> stall_probabilities(const Run& run) {
   return out;
 }
 
+std::vector<int> unconfirmed_members(const Run& run) {
+  std::vector<int> out;
+  for (int k = 0; k < run.track->mixture.size(); ++k)
+    if (run.track->mixture.members[k].odometry_record.awaited > 0) out.push_back(k);
+  return out;
+}
+
 std::vector<double> aside_since(const Run& run) {
   std::vector<double> out;
   for (const Aside& each : run.track->aside)
@@ -324,6 +331,7 @@ void bind_tracking(nb::module_& m) {
       .def("odometry_noise", &odometry_noise_of)
       .def("accidents", &accidents_in)
       .def("stall_probabilities", &stall_probabilities)
+      .def("unconfirmed", &unconfirmed_members)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,

@@ -315,6 +315,13 @@ class Segment:
         """The time at which the odometry of this trajectory segment ends, in seconds."""
     def senses_turn(self, stamp: float) -> bool:
         """Return whether the turn just before ``stamp`` seconds is real even if the wheels slip or stall."""
+    @property
+    def restarts(self) -> list[float]:
+        """The times in seconds, after the first keyframe, at which the robot was switched on again."""
+    def is_off(self, stamp: float) -> bool:
+        """Return whether the robot was switched off just before ``stamp`` seconds, and is assumed to stand."""
+    def reported_until(self, stamp: float) -> float:
+        """Return the same as :meth:`covered_until`, without such an assumed standstill."""
     def covered_until(self, stamp: float) -> float:
         """Return the time up to which this trajectory segment has odometry, as of the time ``stamp``.
 
@@ -359,7 +366,9 @@ class Trajectory:
     ``motion`` (15,) holds the motion model, as returned by ``dgorl.estimator.store.segments.motion_values``.
     """
 
-    def __init__(self, motion: ArrayLike) -> None: ...
+    def __init__(self, motion: ArrayLike, stays_when_off: bool = False) -> None: ...
+    def stay_until(self, stamp: float) -> bool:
+        """Let a robot that has fallen silent at rest stand until ``stamp`` seconds, and return whether it does."""
     @property
     def segments(self) -> list[Segment]: ...
     @property
@@ -685,6 +694,8 @@ class TrackerRun:
         """Return the best hypothesis's recent accidents, each as its member and the fields of ``Accident``."""
     def stall_probabilities(self) -> list[float]:
         """Return for each member the probability that it is stalled."""
+    def unconfirmed(self) -> list[int]:
+        """Return the members that are switched off, or whose place no measurements have confirmed since then."""
     def aside_since(self) -> list[float]:
         """Return for each member the time since which it is set aside as faulty, or infinity."""
     def jumps(self) -> list[list[int]]:
@@ -788,7 +799,7 @@ def unknown_motion(
     ``sigmas`` is the result of :meth:`Segment.predicted_sigmas`.
     """
 
-def parked_steps(delta: ArrayLike) -> NDArray[np.float64]:
+def parked_steps(delta: ArrayLike) -> _Array:
     """Return 1 for each of the motions (K, 3) between keyframes in which a robot is parked, and otherwise 0."""
 
 def propagate(

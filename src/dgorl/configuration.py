@@ -87,6 +87,8 @@ class Motion:
     """Heading standard deviation after one second where a gyro measures the turn, in rad/√s."""
     gyro_per_radian: float = 0.005
     """Heading standard deviation after turning one radian where a gyro measures the turn, in rad/√rad."""
+    stays_when_off: bool = False
+    """Whether a robot keeps its pose over a gap in its odometry that begins and ends at rest."""
 
     @property
     def noise_is_set(self) -> bool:

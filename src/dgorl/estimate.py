@@ -75,6 +75,7 @@ class ReasonCode(StrEnum):
     TAG_TOO_FAST = "tag_too_fast"
     ANCHOR_MISMATCH = "anchor_mismatch"
     OUT_OF_REACH = "out_of_reach"
+    SWITCHED_OFF = "switched_off"
 
 
 class TeamFrameStatus(StrEnum):

@@ -146,6 +146,7 @@ class Team:
         """
         g, settled = checkpoint_due(now), checkpoint_kept(self._settled(now))
         self._collect(now)
+        self._pass_pause(now)
         if g > self._last_checkpoint and self._cache.towards(settled).stamp < settled:
             return True
         self._receive(now, g)
@@ -317,28 +318,49 @@ class Team:
         self._receive(now, checkpoint_due(now))
 
     def _receive(self, now: float, g: float) -> None:
-        due, history = g > self._last_checkpoint, self.configuration.history
-        if not due and self.history.pending.is_done(now):
-            return
-        for team in self._sharing if due else ():
-            # After a pause, this needs data that is dropped below.
+        is_due = g > self._last_checkpoint
+        if is_due:
+            self._pass_pause(now)
+            self._settle(now)
+        if is_due or not self.history.pending.is_done(now):
+            self._accept(now, is_due)
+        self.history.stay_until(now)
+        if is_due:
+            self._forget(now)
+
+    def _pass_pause(self, now: float) -> None:
+        """Carry the robots that are switched off through a long time without updates, in bounded memory."""
+        history = self.configuration.history
+        stamp = self._last_checkpoint + history
+        while -np.inf < stamp < now - history and self.history.stay_until(stamp):
+            self._settle(stamp)
+            self._forget(stamp)
+            stamp += history
+
+    def _settle(self, now: float) -> None:
+        """Compute the checkpoints that no later data can change. After a pause, their data is about to be dropped."""
+        for team in self._sharing:
             team._cache.checkpoint(checkpoint_kept(self._settled(now)))
-        since = self.history.accept(now, checkpoint_due=due)
-        looked_back = np.inf if (window := self.configuration.window) == "all" else max(history, float(window))
-        before = measurements_from(now, history, looked_back)
+
+    def _accept(self, now: float, is_due: bool) -> None:
+        since = self.history.accept(now, checkpoint_due=is_due)
         for team in self._sharing:
             team._cache.invalidate(since)
             team._near = None
             if since < np.inf:
                 team._successions.invalidate(since)
                 team._latest = None
-            if due:
-                team._last_checkpoint = g
-                team._successions.settle(team.frame, self._settled(now), before)
-                team._cache.forget(checkpoints_from(now, history))
-        if due:
-            self._recent.keep(now - LATE)
-        if due and window != "all":
+
+    def _forget(self, now: float) -> None:
+        history = self.configuration.history
+        window = self.configuration.window
+        before = measurements_from(now, history, np.inf if window == "all" else max(history, float(window)))
+        for team in self._sharing:
+            team._last_checkpoint = checkpoint_due(now)
+            team._successions.settle(team.frame, self._settled(now), before)
+            team._cache.forget(checkpoints_from(now, history))
+        self._recent.keep(now - LATE)
+        if window != "all":
             self.frame.forget(self.history.view, before)
             self.history.forget(before)
 

@@ -13,7 +13,8 @@ enum class TurnSource { kOdometry, kGyro, kGyroBeforeRest };
 // The systematic errors of one robot's odometry. All values are zero for perfect odometry.
 struct OdometryCalibration {
   // The number of values, and the indices of some of them.
-  static constexpr int kSize = 13, kForward = 0, kDriving = 1, kInPlace = 2, kGyroScale = 7, kLag = 10;
+  static constexpr int kSize = 13, kForward = 0, kDriving = 1, kInPlace = 2, kGyroScale = 7, kGyroBias = 8,
+                       kLag = 10;
   static constexpr int kTurnScales[] = {kDriving, kInPlace, 3, kGyroScale};
   // A turn with a smaller radius [m] counts as turning in place, where wheels slip differently.
   static constexpr double kInPlaceRadius = 0.1;

@@ -36,8 +36,9 @@ struct MotionModel {
   double gyro_per_second, gyro_per_radian;
 };
 
-// What a step rests on: odometry, nothing but the twist before a gap, or a jump that may not be motion.
-enum class StepKind : std::uint8_t { kMeasured, kGap, kJump };
+// What a step rests on: odometry, nothing but the twist before a gap, a jump that may not be motion, or the
+// assumption that a robot stays in its place while it is switched off.
+enum class StepKind : std::uint8_t { kMeasured, kGap, kJump, kOff };
 
 // A constant-twist motion over [start, end], with the covariance of its right perturbation. `origin` is the
 // start of the odometry row that made the step available. For a gap or a freeze, that is the row after it.

@@ -19,6 +19,9 @@ constexpr double kRecentChanges = 20.0;  // A prediction looks back this long [s
 // A slower twist [m/s, rad/s] is a standstill, and twists that differ by less than the second are equal.
 constexpr double kLeastTwist = 1e-3, kSameTwist = 2e-5;
 constexpr double kLongestCatchUp = 0.5;  // Frozen odometry catches up within this time [s].
+// A robot that is switched off stays for at most this long [s], which covers a long weekend. Its pose drifts
+// by this variance per second [m^2, rad^2], which is 7 mm in a night.
+constexpr double kLongestOff = 4.0 * 86400.0, kOffVariance = 1e-9;
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
 // Returns the first piece that is not early. Nearly all queries are recent, so the search widens from the
@@ -98,6 +101,37 @@ double Segment::covered_until(double stamp) const {
   return next == pieces_.begin() ? -kInfinity : std::min(std::prev(next)->step.end, stamp);
 }
 
+double Segment::reported_until(double stamp) const {
+  for (const OffPeriod& off : off_periods_)
+    if (off.since < stamp && stamp <= off.until) return off.since;
+  return covered_until(stamp);
+}
+
+bool Segment::is_off(double stamp) const {
+  return std::any_of(off_periods_.begin(), off_periods_.end(),
+                     [=](const OffPeriod& off) { return off.since < stamp && stamp <= off.until; });
+}
+
+void Segment::stay_until(double stamp) {
+  double start = empty() ? static_cast<double>(first_) / kKeyframesPerSecond : end();
+  if (!ends_off()) {
+    if (empty() || stamp - start <= kMaxBridgedGap) return;
+    if (pieces_.back().step.kind != StepKind::kMeasured || !is_parked(twist_at(start), 1.0)) return;
+    off_periods_.push_back({start, kInfinity});
+  }
+  const double since = off_periods_.back().since;
+  stamp = std::min(stamp, since + kLongestOff);
+  while (start < stamp) {
+    const double next =
+        std::min(static_cast<double>(keyframe_before(start) + 1) / kKeyframesPerSecond, stamp);
+    // Until the gap is too long to be bridged, nobody knows that the robot is off.
+    const double origin = std::max(start, since + kMaxBridgedGap);
+    append({start, next, origin, Vector3::Zero(), kOffVariance * (next - start) * Matrix3::Identity(), false,
+            StepKind::kOff});
+    start = next;
+  }
+}
+
 double Segment::next_odometry(double stamp) const {
   const auto piece = piece_after(stamp);
   return piece == pieces_.end() ? kInfinity : std::max(piece->step.origin, stamp);
@@ -111,6 +145,7 @@ std::int64_t Segment::newest(double stamp) const {
 void Segment::append(const Step& step) {
   const bool measured = step.kind == StepKind::kMeasured;
   if (step.kind == StepKind::kJump) jumps_until_ = step.end;
+  if (step.kind != StepKind::kOff && ends_off()) off_periods_.back().until = step.start;
   const Vector3 twist = log(step.delta) / (step.end - step.start);
   const bool is_moving = measured && !twist.isZero(kLeastTwist);
   const bool repeats = is_moving && (twist - twist_at(step.start)).isZero(kSameTwist);
@@ -174,6 +209,7 @@ OdometrySum Segment::sum(double from, double to) const {
   for (; from < to && piece != pieces_.end() && piece->step.start < to; ++piece) {
     const Step& step = piece->step;
     const double share = share_at(step, to) - share_at(step, from);
+    out.is_off |= step.kind == StepKind::kOff;
     out.motion += share * step.delta;
     out.moving += piece->is_moving * share * (step.end - step.start);
     out.repeating += piece->repeats * share * (step.end - step.start);
@@ -254,15 +290,21 @@ void Segment::forget(std::int64_t before) {
   before = std::min(before, last());
   // The retained part must start with measured odometry, because a gap, freeze or jump cannot be rebuilt
   // without the row before it.
+  const auto needs_past = [](const Step& step) {
+    return step.origin > step.start || step.kind == StepKind::kGap || step.kind == StepKind::kJump;
+  };
   while (before > first_ && first_piece_of(before) != pieces_.end() &&
-         (first_piece_of(before)->step.origin > first_piece_of(before)->step.start ||
-          first_piece_of(before)->step.kind != StepKind::kMeasured))
+         needs_past(first_piece_of(before)->step))
     --before;
   if (before <= first_) return;
   const auto keep = first_piece_of(before);
   pieces_.erase(pieces_.begin(), keep == pieces_.end() ? std::prev(keep) : keep);
   intervals_.erase(intervals_.begin(), intervals_.begin() + (before - first_));
   first_ = before;
+  const auto has_ended = [&](const OffPeriod& off) {
+    return off.until * kKeyframesPerSecond <= static_cast<double>(before);
+  };
+  off_periods_.erase(std::remove_if(off_periods_.begin(), off_periods_.end(), has_ended), off_periods_.end());
 }
 
 std::shared_ptr<Segment> Segment::tail(double stamp) const {
@@ -274,6 +316,7 @@ std::shared_ptr<Segment> Segment::tail(double stamp) const {
   out->rested_at = rested_at;
   out->jumps_until_ = jumps_until_;
   out->last_jump_ = last_jump_;
+  out->off_periods_ = off_periods_;
   return out;
 }
 
@@ -281,6 +324,8 @@ std::shared_ptr<Segment> Segment::restarted() const {
   auto segment = std::make_shared<Segment>(begin, epoch);
   segment->first_ = first_;
   segment->number = number;
+  if (!off_periods_.empty() && off_periods_.front().since * kKeyframesPerSecond < static_cast<double>(first_))
+    segment->off_periods_ = {{off_periods_.front().since, kInfinity}};
   segment->is_gyro_aided = is_gyro_aided;
   return segment;
 }
@@ -289,8 +334,14 @@ void Trajectory::extend(const std::vector<OdometryRow>& rows) {
   for (const OdometryRow& row : rows) add(row);
 }
 
+void Trajectory::stay_until(double stamp) {
+  if (stays_when_off_ && !segments_.empty() && !jumped_ && !freeze_) segments_.back()->stay_until(stamp);
+}
+
 void Trajectory::add(const OdometryRow& row) {
   Step step = to_step(row, model_);
+  stay_until(step.start);
+  const bool returns_moving = ends_off() && !is_parked(step.delta, step.end - step.start);
   const Segment* segment = segments_.empty() ? nullptr : segments_.back().get();
   const bool begun = segment != nullptr && !segment->empty();
   const double floor = freeze_   ? freeze_->end()
@@ -299,8 +350,8 @@ void Trajectory::add(const OdometryRow& row) {
                                  : -kInfinity;
   if (step.end <= floor + kRounding) return;
   if (step.start < floor - kRounding) step = part_after(step, floor);
-  const bool continues =
-      segment && row.epoch == segment->epoch && step.start - floor <= kMaxBridgedGap && !jumped_;
+  const bool continues = segment && row.epoch == segment->epoch && step.start - floor <= kMaxBridgedGap &&
+                         !jumped_ && !returns_moving;
   if (continues && begun && !freeze_ && repeats_pose(row) && Freeze::is_abrupt(row, segment->twist_at(floor)))
     freeze_.emplace(floor, segment->twist_at(floor));
   if (continues && freeze_) {

@@ -38,6 +38,12 @@ struct OdometrySum {
   Matrix3 measured = Matrix3::Zero(), bridged = Matrix3::Zero();  // as in KeyframeInterval
   // The time [s] in motion, and the part of it in which a twist exactly repeats the one before.
   double moving = 0.0, repeating = 0.0;
+  bool is_off = false;  // whether the robot was switched off in any of the steps
+};
+
+// The time [s] from the last odometry of a robot that was switched off to its next one, or to infinity.
+struct OffPeriod {
+  double since, until;
 };
 
 // Holds odometry steps in time order, split at the keyframes. Keyframe k is at k / 2 s. The first keyframe is
@@ -83,6 +89,13 @@ class Segment {
   // Returns the time, at most `stamp`, up to which odometry that started before `stamp` covers this segment.
   // Returns -infinity if there is no such odometry.
   double covered_until(double stamp) const;
+  // The same without the standstill that is assumed while the robot is switched off.
+  double reported_until(double stamp) const;
+  // Whether the robot was switched off just before a timestamp.
+  bool is_off(double stamp) const;
+  bool ends_off() const { return !off_periods_.empty() && off_periods_.back().until == INFINITY; }
+  // Returns the periods that have not ended before the first keyframe.
+  const std::vector<OffPeriod>& off_periods() const { return off_periods_; }
   // Returns the first time at or after `stamp` at which more odometry is available, or infinity. A bridged
   // gap becomes available only at its end.
   double next_odometry(double stamp) const;
@@ -92,6 +105,8 @@ class Segment {
 
   // Appends the next step, and completes the keyframe intervals that end within it.
   void append(const Step& step);
+  // Continues the segment with a standstill up to a timestamp, if its odometry has fallen silent at rest.
+  void stay_until(double stamp);
   // Ends the segment with a jump that it cannot hold. A prediction past its start includes its covariance.
   void end_with(const Step& jump) { last_jump_ = jump; }
   // Locates a timestamp, which must lie between `begin` and end().
@@ -143,13 +158,15 @@ class Segment {
   UncertainMotion open_, open_bridged_;
   double jumps_until_ = -std::numeric_limits<double>::infinity();  // the end of the last jump [s]
   std::optional<Step> last_jump_;
+  std::vector<OffPeriod> off_periods_;
   double open_gyro_ = 0.0;  // time with a gyro minus time without one, since the last keyframe [s]
 };
 
 // All segments of one robot, built from its odometry rows in time order.
 class Trajectory {
  public:
-  explicit Trajectory(const MotionModel& model) : model_(model) {}
+  explicit Trajectory(const MotionModel& model, bool stays_when_off = false)
+      : model_(model), stays_when_off_(stays_when_off) {}
 
   const std::vector<std::shared_ptr<Segment>>& segments() const { return segments_; }
   const MotionModel& model() const { return model_; }
@@ -158,6 +175,9 @@ class Trajectory {
   // the robot can have made becomes an uncertain step. Any other discontinuity is dropped and starts a new
   // segment, as a new epoch and a longer gap do.
   void extend(const std::vector<OdometryRow>& rows);
+  // If the robot stays when it is off, see Segment::stay_until. A row at rest then continues the segment.
+  void stay_until(double stamp);
+  bool ends_off() const { return !segments_.empty() && segments_.back()->ends_off(); }
   // Clears all steps so that they can be rebuilt. A segment that forget() has truncated keeps its identity.
   void restart();
   void forget(std::int64_t before);
@@ -168,6 +188,7 @@ class Trajectory {
   void append(Step step, double origin);
 
   MotionModel model_;
+  bool stays_when_off_;
   std::vector<std::shared_ptr<Segment>> segments_;
   std::shared_ptr<Segment> root_;  // empty copy of a truncated first segment, from which restart() begins
   bool jumped_ = false;            // whether the last row was dropped as a discontinuity

@@ -80,7 +80,8 @@ double Odometry::add(std::vector<StoredRow> rows) {
   jumps_ += std::count_if(rows.begin(), rows.end(), [&](const StoredRow& row) {
     return is_discontinuity(parsed(row), trajectory_.model());
   });
-  if (rows_.empty() || before((*this)[size() - 1], rows.front())) {
+  const bool is_in_order = rows_.empty() || before((*this)[size() - 1], rows.front());
+  if (is_in_order && !trajectory_.ends_off()) {  // An assumed standstill may reach into the new rows.
     const std::size_t known = trajectory_.segments().size();
     append(rows);
     return trajectory_.segments().size() > known ? trajectory_.segments()[known]->begin : INFINITY;
@@ -90,6 +91,11 @@ double Odometry::add(std::vector<StoredRow> rows) {
   sort_once_each(all);
   append(all);
   return -INFINITY;
+}
+
+bool Odometry::stay_until(double stamp) {
+  trajectory_.stay_until(std::ceil(stamp * kKeyframesPerSecond) / kKeyframesPerSecond);
+  return trajectory_.ends_off() && trajectory_.segments().back()->end() >= stamp;
 }
 
 void Odometry::replace(double since, std::vector<StoredRow> rows) {

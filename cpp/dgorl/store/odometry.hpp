@@ -17,7 +17,8 @@ class Odometry {
   // Parses a row. Throws std::invalid_argument if it is not finite or does not end after it starts.
   static OdometryRow parsed(const Row& row);
 
-  explicit Odometry(const MotionModel& model) : trajectory_(model) {}
+  explicit Odometry(const MotionModel& model, bool stays_when_off = false)
+      : trajectory_(model, stays_when_off) {}
 
   const Trajectory& trajectory() const { return trajectory_; }
   std::size_t size() const { return rows_.size(); }
@@ -29,6 +30,9 @@ class Odometry {
   // Adds rows, and returns the timestamp from which the segmentation has changed. The result is infinity if
   // existing segments were only extended, and minus infinity if a late row caused all to be rebuilt.
   double add(std::vector<Row> rows);
+  // Lets a robot that is switched off stand until the first keyframe from a timestamp on, and returns whether
+  // it does.
+  bool stay_until(double stamp);
   // Replaces the rows that end after a timestamp.
   void replace(double since, std::vector<Row> rows);
   // forget() discards the rows that end before a keyframe, and rewind() those that end after a timestamp.

@@ -24,7 +24,7 @@ void End::assign_segment(const Trajectory* trajectory, double stamp) {
   // A timestamp on the boundary between two segments belongs to the newer one.
   for (auto each = trajectory->segments().rbegin(); each != trajectory->segments().rend(); ++each) {
     const Segment& on = **each;
-    if (on.empty() || stamp < on.begin || stamp > on.end()) continue;
+    if (on.empty() || stamp < on.begin || stamp > on.end() || on.is_off(stamp)) continue;
     const Location at = on.locate(stamp);
     *this = {
         robot, antenna, on.number, at.keyframe, at.offset.vec(), on.recent_twist(stamp), on.uses_gyro(stamp)};

@@ -84,10 +84,21 @@ struct Branch {
 
 bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weight; }
 
-// Lets branches compete only within their mode. A parked link repeats one error, so small differences
+// Returns for each hypothesis the first one with the same mode and the same lasting choices.
+std::vector<std::size_t> find_rivals(const Mixture& mixture) {
+  const std::vector<std::size_t> mode_of = mixture.modes();
+  std::vector<std::size_t> out(mode_of.size());
+  for (std::size_t k = 0; k < out.size(); ++k)
+    while (mode_of[out[k]] != mode_of[k] ||
+           !(mixture.hypotheses[out[k]].choices == mixture.hypotheses[k].choices))
+      ++out[k];
+  return out;
+}
+
+// Lets branches compete only with their rivals. A parked link repeats one error, so small differences
 // between the noise models of two modes would otherwise add up to certainty.
 void keep_odds_of_modes(const Mixture& mixture, Recycled<Branch>& branches) {
-  const std::vector<std::size_t> mode_of = mixture.modes();
+  const std::vector<std::size_t> mode_of = find_rivals(mixture);
   std::vector<double> before(mode_of.size()), after(mode_of.size());
   const double best = std::max_element(branches.begin(), branches.end(), is_less_likely)->weight;
   for (std::size_t k = 0; k < mode_of.size(); ++k)

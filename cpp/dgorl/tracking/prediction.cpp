@@ -229,7 +229,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     for (int k = 0; k < n; ++k) {
       if (steps[k].duration == 0.0) continue;
       add_pose_noise(h, k, step_noise(mixture, h, k, steps[k], motions[k].motion));
-      add_drift(mixture, h, k, steps[k]);
+      if (!steps[k].sum.is_off) add_drift(mixture, h, k, steps[k]);
     }
   }
   return of_best;

@@ -79,9 +79,17 @@ Sighting SensorLocator::locate(Sighting out) {
   return out;
 }
 
+// Returns the end of a member's odometry [s]. One that seems switched off may only have lost its network.
+double last_odometry(const Track& track, const Component& component, int member) {
+  if (member < 0) return -INFINITY;
+  const Segment& segment = *component.members[member].segment;
+  return segment.is_off(track.stamp) ? segment.reported_until(track.stamp)
+                                     : track.mixture.members[member].stamp;
+}
+
 // A longer gap is never bridged, so the member's segment has ended unless its odometry is merely delayed.
-bool lacks_odometry(const Track& track, const Radio& radio) {
-  return radio.member < 0 || track.stamp - track.mixture.members[radio.member].stamp > kMaxBridgedGap;
+bool lacks_odometry(const Track& track, const Component& component, const Radio& radio) {
+  return track.stamp - last_odometry(track, component, radio.member) > kMaxBridgedGap;
 }
 
 // Returns the last position and velocity of a member.
@@ -101,7 +109,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
   const std::vector<Radio>& radios = component.radios;
   const auto has_ended = [&](const Tag& tag) {
     const int radio = component.find_radio(tag.name);
-    return radio < 0 || !lacks_odometry(track, radios[radio]);
+    return radio < 0 || !lacks_odometry(track, component, radios[radio]);
   };
   track.tags.erase(std::remove_if(track.tags.begin(), track.tags.end(), has_ended), track.tags.end());
   std::vector<int> tag_of(radios.size(), -1);
@@ -115,9 +123,9 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
   std::vector<double> used_after(radios.size(), INFINITY);
   double first = INFINITY;
   for (std::size_t k = 0; k < radios.size(); ++k) {
-    if (radios[k].is_anchor() || !lacks_odometry(track, radios[k])) continue;
+    if (radios[k].is_anchor() || !lacks_odometry(track, component, radios[k])) continue;
     const int member = radios[k].member;
-    const double reached = member < 0 ? -INFINITY : mixture.members[member].stamp;
+    const double reached = last_odometry(track, component, member);
     const bool has_just_ended =
         tag_of[k] < 0 && from - reached <= kMaxBridgedGap && !track.aside[member].holds_at(track.stamp);
     if (has_just_ended) add_tag(k, reached).start_from(last_state(track, component, member));

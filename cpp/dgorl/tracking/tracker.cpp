@@ -7,6 +7,7 @@
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/reader.hpp"
+#include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/splitting.hpp"
 #include "dgorl/tracking/tags.hpp"
 #include "dgorl/tracking/trials.hpp"
@@ -63,6 +64,7 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
       weigh_repeats(mixture, k, steps[k]);
       member.odometry_record.senses_turn = component.members[k].segment->senses_turn(until);
+      if (steps[k].sum.is_off) switch_off(mixture, k);
       double& moved_at = member.odometry_record.moved_at;
       moved_at = is_parked(steps[k].delta, until - member.stamp) ? std::min(moved_at, member.stamp) : until;
       member.stamp = until;
@@ -299,6 +301,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
   count_jumps(track, expected, mean_poses(mixture));
   for (Tag& tag : track.tags) tag.conclude(to);
+  confirm_restarted(mixture, time_of(keyframe));
   fade_statistics(mixture, to - time_of(keyframe));
   return update_suspects(track);
 }

@@ -85,6 +85,7 @@ class CheckpointCache:
         else:
             checkpoint = Checkpoint((ceil(self._earliest / CHECKPOINT_INTERVAL) - 1) * CHECKPOINT_INTERVAL)
         if checkpoint.stamp < g:
+            self._store.stay_until(checkpoint.stamp + CHECKPOINT_INTERVAL)
             quiet = self._quiet_until(checkpoint, g)
             with stage(OPTIMISATION):
                 checkpoint = (

@@ -56,7 +56,7 @@ def _expand_trusted_first(checkpoint: Checkpoint, view: MeasurementView, compone
     health = checkpoint.health
     valid_from = dict(health.valid_from)
     for key, stamp in checkpoint.parted_at.items():  # Older measurements would merge again what has parted.
-        valid_from[key] = max(valid_from.get(key, -inf), stamp - OBSERVABILITY.contact_s)
+        valid_from[key] = max(valid_from.get(key, -inf), stamp - OBSERVABILITY.contact_s, view.horizon(stamp))
     step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, find_coarse_poses(checkpoint, view))
     excluded = health.in_state(HealthState.EXCLUDED).keys()
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]

@@ -146,7 +146,7 @@ def test_low_estimated_odometry_noise_does_not_apply_to_odometry_gaps() -> None:
     calibrated = store.view.with_sensors(Sensors(odometry_factors={"r1": (0.01, 0.01, 0.01)}))
     component = single_component(store.view.segments[0], 0.0, 3.0)
     assumed, estimated = (
-        assemble(each, component, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (store, calibrated)
+        assemble(each, component, 0.0, 3.0, None).problem.odometry[3][:, 2, 2] for each in (store.view, calibrated)
     )
     assert estimated / assumed == pytest.approx([100.0, 100.0, 1.0, 1.0], rel=0.05)
 

@@ -44,19 +44,16 @@ def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("initial", "excess", "early", "late"),
-    [("known", 0.0, False, False), ("known", 2.0, False, True), ("unknown", 0.0, True, False)],
-)
-def test_only_a_search_or_a_doubt_of_the_tracker_calls_for_a_challenge(monkeypatch, initial, excess, early, late):
-    """Clean data can raise a doubt by chance. This log raises none."""
+@pytest.mark.parametrize(("initial", "excess"), [("known", 0.0), ("known", 2.0), ("unknown", 0.0)])
+def test_a_search_calls_for_challenges_but_a_blocked_link_of_proven_robots_does_not(monkeypatch, initial, excess):
+    """Among racks, a wrong arrangement often fits the last seconds better, so blocked ranges must not be a doubt."""
     log = simulate(Scenario(robots=4, area=15.0, steps=380, sensors=("range",), odometry_noise=0.3, seed=3))
     blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
     changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)
     stamps = []
     monkeypatch.setattr(challenges, "challenge", lambda step, *_, **__: stamps.append(step.now))
     list(replay(replace(log, measurements=tuple(changed)), log.settings({"period": 5.0}), initial=initial, egos=["r1"]))
-    assert (any(t <= 80 for t in stamps), any(t > 100 for t in stamps)) == (early, late)
+    assert (any(t <= 80 for t in stamps), any(t > 100 for t in stamps)) == (initial == "unknown", False)
 
 
 def test_a_team_recovers_from_initial_poses_that_are_all_wrong():

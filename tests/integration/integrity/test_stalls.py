@@ -211,3 +211,18 @@ def test_a_team_whose_own_data_misfit_admits_a_healthy_newcomer():
     estimates = [localizer.update(now) for now in np.arange(joins + 5, 70.1, 5.0)]
     assert any(each["r2"].status not in LOCATED for each in estimates)
     assert any(each["r4"].status in LOCATED or each["r4"].reason_code == "model_mismatch" for each in estimates)
+
+
+@pytest.mark.parametrize("is_flagged", [True, False])
+def test_gyro_aided_odometry_keeps_its_turn_in_a_stall_by_its_flag_or_by_its_type(is_flagged):
+    anchors = {"a": (-6.0, -4.0), "b": (8.0, -4.0), "c": (8.0, 9.0), "d": (-6.0, 9.0)}
+    localizer = Localizer("r1", dgorl.Configuration(beacons=anchors, odometry={"r1": "gyro_aided"}))
+    localizer.add(dgorl.RelativePose("world", "r1", 0.0, 0.0, 0.0, 0.0, (1e-4, 0, 0, 1e-4, 0, 1e-4), prior=True))
+    for end in np.arange(0.25, 17.1, 0.25).tolist():
+        localizer.add(Odometry("r1", end - 0.25, end, 0.6, 0.2, gyro_aided=is_flagged))
+        position = se2.exp(min(end, START) * np.array([0.6, 0.0, 0.2]))[:2]
+        for name, place in anchors.items():
+            localizer.add(dgorl.Range("r1", name, end, float(np.hypot(*(position - place))), 0.05))
+    estimate = localizer.update(17.0)
+    assert estimate.stalled
+    assert estimate.twist == pytest.approx((0.0, 0.0, 0.2), abs=0.02)

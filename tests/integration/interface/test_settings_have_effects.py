@@ -72,6 +72,7 @@ SCENES = {
     "convoy": Scene(RANGES | {"route": "convoy", "steps": 60}, {"maneuvers": {"warning": 0.01}}),
     "late": Scene(RANGES | {"steps": 75}, edit=with_late_ranges),
     "silent": Scene(edit=with_silent_robot),
+    "off": Scene(RANGES | {"route": "none", "motion": "static"}, edit=with_silent_robot),
     "stated": Scene(edit=with_stated_covariances),
     "angle": Scene(
         settings={"bearings": {"mirrored": True}},
@@ -119,6 +120,7 @@ CHANGES: dict[str, dict[str, Any]] = {
         **{"motion.maximum_speed": 3.0, "motion.maximum_turn_rate": 0.5, "status.age": 0.5},
         **{"motion.predicted_speed_sigma": 0.9, "motion.predicted_turn_rate_sigma": 1.9},
     },
+    "off": {"motion.stays_when_off": True},
     "stated": {"motion.stated_covariance": False},
     "angle": {"bearings.starts_in_front": True},
 }

@@ -62,7 +62,7 @@ def test_heading_search_starts_with_the_first_step() -> None:
         team.add(measurement)
     assert not team.update(MOVES_AT_S + PERIOD).hypothesis_sets
     (track,) = team.checkpoint.tracks
-    runs = (track.run(team.history, (), now) for now in (MOVES_AT_S, MOVES_AT_S + PERIOD))
+    runs = (track.run(team.history.view, (), now) for now in (MOVES_AT_S, MOVES_AT_S + PERIOD))
     before, after = (run.core.odometry_noise()[0] for run in runs)
     assert len(after) >= min(len(before) + 7, 24)
 

@@ -23,8 +23,12 @@ def apply_contradiction(
     """
     if len(proven) < 2:
         return _replace_solution(checkpoint, track, found)
-    displaced = found.displaced - proven
-    return _remove_robots(checkpoint, track, track.without(displaced), displaced, displaced)
+    return displace(checkpoint, track, found.displaced - proven)
+
+
+def displace(checkpoint: Checkpoint, track: Track, keys: Set[SegmentKey]) -> Checkpoint:
+    """Return the checkpoint in which some robots of a track go back to the search."""
+    return _remove_robots(checkpoint, track, track.without(keys), keys, keys)
 
 
 def _replace_solution(checkpoint: Checkpoint, track: Track, found: Contradiction) -> Checkpoint:

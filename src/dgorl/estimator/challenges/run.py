@@ -8,9 +8,9 @@ from dataclasses import replace
 from random import Random
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.challenges.outcome import apply_contradiction
+from dgorl.estimator.challenges.outcome import apply_contradiction, displace
 from dgorl.estimator.challenges.schedule import Trust
-from dgorl.estimator.challenges.signs import find_given, update_trust
+from dgorl.estimator.challenges.signs import find_given, find_stranded, update_trust
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.challenge import Contradiction, challenge
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -29,8 +29,9 @@ def run_challenges(checkpoint: Checkpoint, view: MeasurementView, failures: Fail
     for track in checkpoint.tracks:
         own = update_trust(checkpoint, track, given, step)
         due = [key for key, each in own.items() if each.is_due]
-        # While the window holds the known poses of all robots, these would restore the same solution.
-        if due and not given.issuperset(own):
+        if stranded := find_stranded(track, own, step):
+            checkpoint = displace(checkpoint, track, stranded)
+        elif due and not given.issuperset(own):  # The known poses of all robots would restore the same solution.
             chosen = choose_robots(track.component, due, step.index)
             is_given_up = any(each.is_given_up for each in own.values())
             if found := _challenge_track(step, track, chosen, failures, is_given_up=is_given_up):

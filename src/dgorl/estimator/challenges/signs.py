@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Mapping, Set
 from math import dist
 
 from dgorl.estimator.challenges.schedule import PROVEN, Signs, Trust
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.formation.contacts import contacts
+from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Step, find_links
 from dgorl.estimator.health.state import HealthState
@@ -29,6 +30,7 @@ def update_trust(checkpoint: Checkpoint, track: Track, given: Set[SegmentKey], s
     """Return the trust in each robot of a track, before the challenges of this checkpoint."""
     robots = [key for key in track.component.segments if not key.beacon]
     before = {key: checkpoint.trust.get(key, PROVEN if key in given else Trust()) for key in robots}
+    before |= {key: Trust() for key in robots if _has_restarted(step, key)}  # They may have been moved.
     tested = set() if all(each.is_proven for each in before.values()) else _find_tested(track, step)
     suspects = checkpoint.health.in_state(HealthState.SUSPECTED)
     doubted = {key for key in robots if key in suspects or checkpoint.has_new_accident(key.robot)}
@@ -36,6 +38,18 @@ def update_trust(checkpoint: Checkpoint, track: Track, given: Set[SegmentKey], s
         doubted |= given
     is_mismatch = excess_of(track.misfit) > OUTPUT.reported_widening
     return {key: each.after_tracking(Signs(key in tested, key in doubted, is_mismatch)) for key, each in before.items()}
+
+
+def find_stranded(track: Track, trust: Mapping[SegmentKey, Trust], step: Step) -> set[SegmentKey]:
+    """Return the restarted robots that drive, but whose place is still unconfirmed after their second challenge."""
+    unconfirmed = (track.members[k] for k in track.core.start().unconfirmed())
+    overdue = (key for key in unconfirmed if trust[key].passed_s > CHECKPOINT_INTERVAL)
+    return {key for key in overdue if not is_stationary(step.segments[key], step.now - CHECKPOINT_INTERVAL, step.now)}
+
+
+def _has_restarted(step: Step, key: SegmentKey) -> bool:
+    core = step.segments[key].core
+    return any(0.0 < step.now - stamp <= CHECKPOINT_INTERVAL for stamp in core.restarts)
 
 
 def _find_tested(track: Track, step: Step) -> set[SegmentKey]:

@@ -68,7 +68,7 @@ def contacts(
 
 def recent_contacts(view: MeasurementView, now: float) -> dict[tuple[SegmentKey, SegmentKey], Contact]:
     """Return the pairs that are within reach of each other at ``now`` seconds."""
-    return contacts(view, now - OBSERVABILITY.contact_s, now)
+    return contacts(view, max(now - OBSERVABILITY.contact_s, view.horizon(now)), now)
 
 
 def _poses(

@@ -127,6 +127,8 @@ class TeamState:
     tags: Tags | None = None
     stalled: frozenset[SegmentKey] = frozenset()
     """The members that more likely stand than move as their wheels report."""
+    unconfirmed: frozenset[SegmentKey] = frozenset()
+    """The members that are switched off, or whose place no measurements have confirmed since then."""
 
     @cached_property
     def window(self) -> Window:

@@ -84,7 +84,7 @@ def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_s
 
 def is_missing(segment: Segment, now: float) -> bool:
     """Return whether a segment's odometry is later at ``now`` seconds than an ordinary network makes it."""
-    return now - segment.core.covered_until(now) > OUTPUT.missing_odometry_s
+    return now - segment.core.reported_until(now) > OUTPUT.missing_odometry_s
 
 
 def move_covariance(covariance: Array, motion: Array) -> Array:

@@ -172,7 +172,7 @@ class Successions:
             return None
         segments = [each for each in self._view.trajectories[reference].segments if each.key.begin <= now]
         for segment in reversed(segments):
-            end = segment.core.covered_until(now)
+            end = segment.core.reported_until(now)
             if end < self._settled_at - OUTPUT.missing_odometry_s:
                 break
             if segment is not segments[-1] or is_missing(segment, now):

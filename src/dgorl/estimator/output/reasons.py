@@ -42,8 +42,12 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.NOT_LINKED: ("no measurement connects the two robots", "come into range"),
     ReasonCode.OUT_OF_REACH: (
-        "{robot} is out of reach, and odometry alone gives only a coarse pose",
+        "{robot} is out of reach, and the uncertainty of its position by odometry alone exceeds the limit",
         "come into range",
+    ),
+    ReasonCode.SWITCHED_OFF: (
+        "{robot} is or was switched off, and no measurement has confirmed yet that it has stayed in its place",
+        "switch {robot} on, and bring a peer into its line of sight",
     ),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (
         "the peer is outside the neighborhood that this robot estimates",

@@ -28,7 +28,7 @@ LONGEST_DELAY_S = 1.5
 def find_estimate_time(view: MeasurementView, robot: str, now: float) -> float:
     """Return the end of a robot's odometry if that is slow and on schedule at ``now`` seconds, and else ``now``."""
     segment = view.segment_at(robot, now)
-    end: float = segment.core.covered_until(now) if segment else now
+    end: float = segment.core.reported_until(now) if segment else now
     if not 0.0 < now - end <= LONGEST_DELAY_S:
         return now
     step = median(last - first for first, last in view.trajectories[robot].core.spans[-3:].tolist())

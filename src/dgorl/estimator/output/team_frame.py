@@ -68,7 +68,7 @@ class TeamFrame:
         self._announced: dict[str, dict[int, list[FramePose]]] = {}
         self._origins: dict[SegmentKey, tuple[int, Array]] = {}
         """The reference's odometry pose at a keyframe, which replaces the odometry that the store has dropped."""
-        self._old_segments: defaultdict[str, set[SegmentKey]] = defaultdict(set)
+        self._old_starts: defaultdict[str, set[float]] = defaultdict(set)
 
     def add_bundle(self, announced: FramePose | None) -> None:
         """Note a bundle of a live robot, with the pose that it announces, if any.
@@ -92,8 +92,7 @@ class TeamFrame:
         origins = {}
         for robot, trajectory in view.trajectories.items():
             for segment in trajectory.segments:
-                if segment.key.begin < before:
-                    self._old_segments[robot].add(segment.key)
+                self._old_starts[robot].update(stamp for stamp in _starts_of(segment) if stamp <= before)
                 if robot == reference and not self._is_live:
                     first, pose = self._origin(segment)
                     last = max(min(floor(before * KEYFRAMES_PER_SECOND), segment.core.last), first)
@@ -200,7 +199,7 @@ class TeamFrame:
 
         def runs(robot: str) -> int:
             segments = view.trajectories[robot].segments if robot in view.trajectories else ()
-            return sum(key.begin <= now for key in {each.key for each in segments} | self._old_segments[robot])
+            return sum(stamp <= now for stamp in self._old_starts[robot].union(*map(_starts_of, segments)))
 
         frames = []
         was_first = reference is not None and reference in driven and driven[reference][0] < self.world_since
@@ -233,6 +232,11 @@ class _Known(NamedTuple):
 def current_segment(view: MeasurementView, robot: str, now: float) -> Segment | None:
     """Return a robot's trajectory segment at ``now`` seconds, unless its odometry has timed out."""
     return view.segment_at(robot, now, view.configuration.status.age)
+
+
+def _starts_of(segment: Segment) -> list[float]:
+    """Return the times in seconds at which a segment's odometry began, or resumed after its robot was switched off."""
+    return [segment.key.begin, *segment.core.restarts]
 
 
 def _drive(segment: Segment, first: int, last: int, pose: Array) -> Array:

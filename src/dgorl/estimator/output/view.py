@@ -14,7 +14,7 @@ from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
 from dgorl.estimator.formation.stationary import is_stationary
-from dgorl.estimator.graph.propagation import Relative, first_order
+from dgorl.estimator.graph.propagation import Relative, TeamState, first_order
 from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
@@ -70,6 +70,7 @@ class RobotView:
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
         self._contradicted: Collection[str] = state.contradicted if state else ()
+        self._unconfirmed = state.unconfirmed if state else frozenset()
         relative = state.relative(own) if state and own else {}
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         sets = [each for each in team.hypothesis_sets if any(own in s.members for _, s in each.hypotheses)]
@@ -97,8 +98,8 @@ class RobotView:
             peers[name] = _isolated(rejected_odometry(view, name) or self._lacking_odometry(name), inf)
         if team.tags or view.configuration.odometry:
             peers |= self._tags(peers)
-        if seen := self._relative.get(WORLD_KEY) or self._coarse(WORLD_KEY):
-            peers[WORLD] = self._with_pose(None, seen, *self._classify(seen), 0.0)
+        if (world := self._world()) is not None:
+            peers[WORLD] = world
         if view.heights:
             peers = {name: self._with_height(name, peer) for name, peer in peers.items()}
         if view.tables["range"].newest > -inf:
@@ -107,6 +108,16 @@ class RobotView:
         about_team = dict(view.rejected), graph, team.clocks, team.formation
         estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
+
+    def _world(self) -> PeerEstimate | None:
+        """Return the estimate of the world frame. If it has gone with another part, odometry alone continues it."""
+        state = self._state if WORLD_KEY in self._relative else self._coasting_with(WORLD_KEY)
+        if state is None or self._own is None:
+            return None
+        seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
+        if fault := self._fault(self._own, state.unconfirmed, ReasonCode.SWITCHED_OFF):
+            return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
+        return self._with_pose(None, seen, *self._classify(seen), 0.0)
 
     def _motion_of(self, segment: Segment | None) -> tuple[Twist, bool]:
         if segment is None:
@@ -144,6 +155,7 @@ class RobotView:
             assert own is not None
             peer, reason = estimate_tag(*seen[name], self._robot, self._twist, view.configuration, now)
             fault = self._fault(own, self._team.suspects, ReasonCode.SUSPECTED)
+            fault = fault or self._fault(own, self._unconfirmed, ReasonCode.SWITCHED_OFF)
             if fault is None and self._robot in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=self._robot)
             if fault is not None:
@@ -222,6 +234,7 @@ class RobotView:
         if (seen := self._relative.get(segment.key)) is not None:
             if fault is None and name in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
+            fault = fault or self._fault(segment, self._unconfirmed, ReasonCode.SWITCHED_OFF)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
             return self._from_tracker(own, segment, seen, age)
@@ -269,7 +282,8 @@ class RobotView:
             after = last_discontinuity(self._view, (segment, own), self._now)
             reason = fault or Reason(ReasonCode.TOO_FEW_MEASUREMENTS, after=after)
             return self._without_pose(name, reason, age, Status.AMBIGUOUS)
-        if seen := self._coarse(segment.key):
+        if state := self._coasting_with(segment.key):
+            seen = _see(state, own.key, segment.key)
             reason = because(ReasonCode.OUT_OF_REACH, robot=name)
             return self._with_pose(segment, seen, Status.UNOBSERVABLE, reason, age)
         return self._without_pose(
@@ -382,7 +396,7 @@ class RobotView:
             linear[2, :] = linear[:, 2] = 0.0
         status, reason = classify(self._robot, seen.pose, seen.covariance, view.configuration, linear)
         status = Status.UNOBSERVABLE if is_lost else status
-        if (age := now - own.core.covered_until(now)) > 0.0:
+        if (age := now - own.core.reported_until(now)) > 0.0:
             noise = own.core.prediction_covariance(now, view.motion)
             reason = blame_own_odometry(self._robot, seen, status, noise, age, view.configuration) or reason
         return status, reason
@@ -396,12 +410,10 @@ class RobotView:
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(code, robot=robot)
 
-    def _coarse(self, key: SegmentKey) -> Relative | None:
-        """Return the pose of a member from which the ego has parted, by odometry alone."""
-        for state in self._team.coasting:
-            if self._own is not None and self._own.key in state.members and key in state.members:
-                return limit_to_uniform_heading(state.relative(self._own.key)[key])
-        return None
+    def _coasting_with(self, key: SegmentKey) -> TeamState | None:
+        """Return the newest coarse poses that relate the ego to a member from which it has parted."""
+        own = self._own.key if self._own else None
+        return next((each for each in self._team.coasting if own in each.members and key in each.members), None)
 
     def _is_out_of_reach(self, own: Segment, peer: Segment) -> bool:
         formation = self._team.formation
@@ -415,6 +427,10 @@ class RobotView:
     def _in_contact(self) -> tuple[tuple[SegmentKey, ...], ...]:
         """The groups of robots that recent measurements connect, directly or through other robots."""
         return rpmg(recent_contacts(self._view, self._now)).components
+
+
+def _see(state: TeamState, ego: SegmentKey, key: SegmentKey) -> Relative:
+    return limit_to_uniform_heading(state.relative(ego)[key])
 
 
 def _advise(team: TeamNow, peer: str, ego: str, reason: Reason) -> str:

@@ -110,6 +110,12 @@ class GyroState(NamedTuple):
     coasted_until: float = -inf
     """When the gyro last turned for a moment while the wheels stood."""
 
+    @property
+    def reached(self) -> float:
+        """The end of the last odometry that was compared with the gyro, in seconds, or infinity."""
+        last = self.window or (self.check.windows[-1] if self.check.windows else None)
+        return inf if last is None else last.end
+
     def after_kidnapping(self) -> GyroState:
         """Return the state without what was learned while the robot may have been carried."""
         if self.undisturbed is None:
@@ -188,6 +194,8 @@ def fuse_odometry(
     start, end = odometry.start, odometry.end
     if odometry.epoch != state.epoch:
         state = state.after_kidnapping()._replace(epoch=odometry.epoch)
+    if context.motion.stays_when_off and start - state.reached > MAX_ODOMETRY_GAP_S:
+        state = state._replace(variance=GYRO.turn_on_bias**2)  # The gyro was switched off too.
     if state.breaks:
         odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
@@ -260,8 +268,7 @@ def _compare(
     gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
     used = wheels if fused is odometry else _turn(fused)
     window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used)
-    previous = state.window or (check.windows[-1] if check.windows else None)
-    if previous is not None and window.start - previous.end > MAX_ODOMETRY_GAP_S:
+    if window.start - state.reached > MAX_ODOMETRY_GAP_S:
         state = state._replace(check=(check := check._replace(windows=())))
     elif state.window is not None:
         window = state.window.joined(window)

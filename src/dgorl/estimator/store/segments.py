@@ -73,7 +73,7 @@ class Segment(NamedTuple):
     @property
     def end(self) -> float:
         """The time in seconds up to which odometry is known."""
-        return self.core.end
+        return max(self.core.reported_until(inf), self.key.begin)
 
     def is_stalled(self, stamp: float) -> bool:
         """Return whether the known accidents include a stall just before ``stamp`` seconds."""
@@ -106,7 +106,7 @@ class Trajectory:
         self.segments: list[Segment] = []
         self.cores: dict[SegmentKey, _core.Segment] = {}
         self._stated = motion.stated_covariance
-        self.core = _core.Trajectory(motion_values(motion))
+        self.core = _core.Trajectory(motion_values(motion), motion.stays_when_off)
 
     @property
     def jumps(self) -> int:
@@ -213,11 +213,11 @@ def find_pose_segments(
         trajectory = trajectories.get(name)
         segment = trajectory.at(pose.stamp) if trajectory else None
         stamp = pose.stamp
-        if (segment is None or segment.end < stamp) and trajectory and pose.prior:
+        if (segment is None or segment.core.end < stamp) and trajectory and pose.prior:
             later = [t for t in trajectory.segments if stamp < t.key.begin <= stamp + STORE.start_delay_s]
             segment = later[0] if later else None
             stamp = segment.key.begin if segment else stamp
-        if segment is None or segment.end < stamp:
+        if segment is None or segment.core.end < stamp or (segment.core.is_off(stamp) and not pose.prior):
             return None
         ends.append((segment.key, stamp))
     (reference, stamp_a), (robot, stamp_b) = ends

@@ -127,6 +127,13 @@ class MeasurementStore:
         self.pending.note_rewind(checkpoint_due, changed < inf)
         return min(changed, self._take(fresh))
 
+    def stay_until(self, now: float) -> bool:
+        """Let the robots that are switched off stand until ``now`` seconds, and return whether any does."""
+        if not self.configuration.motion.stays_when_off:
+            return False
+        standing = [core for core in self._cores.values() if core.stay_until(now)]
+        return bool(standing)
+
     def forget(self, before: float) -> None:
         """Drop everything older than ``before`` seconds, which must be a multiple of the keyframe interval."""
         self.poses[:] = [pose for pose in self.poses if pose.stamp >= before or self._is_still_needed(pose, before)]

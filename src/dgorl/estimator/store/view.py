@@ -134,7 +134,7 @@ class MeasurementView:
     def segment_at(self, robot: str, now: float, max_age: float = float_info.max) -> Segment | None:
         """Return a robot's segment at ``now``, if it has had odometry in the last ``max_age`` seconds."""
         segment = trajectory.at(now) if (trajectory := self.trajectories.get(robot)) else None
-        return segment if segment and segment.core.covered_until(now) >= now - max_age else None
+        return segment if segment and segment.core.reported_until(now) >= now - max_age else None
 
     def core_of(self, key: SegmentKey) -> _core.Segment:
         """Return the keyframes and odometry of a segment."""

@@ -12,6 +12,7 @@ from dgorl import se2
 from dgorl.ellipse import major_sigma
 from dgorl.estimate import PeerEstimate, ReasonCode, Status, data_age
 from dgorl.live.ros2.messages import LOCATED
+from dgorl.live.ros2.obstacles import REACH_M
 from dgorl.live.telemetry.report import Pose
 from dgorl.se2 import Array
 
@@ -59,7 +60,8 @@ class LostPeers:
                 self.names.append(name)
                 found += self._place(sighting, T_odom_ego)
         # The prediction of a silent peer soon covers everything, unless ranges keep it located.
-        return found + [p for name, p in peers.items() if p.status in LOCATED or not self._is_silent(name, stamp)]
+        current = (p for name, p in peers.items() if p.status in LOCATED or not self._is_silent(name, stamp))
+        return found + [peer for peer in current if not _is_gone(peer)]
 
     def _is_silent(self, name: str, stamp: float) -> bool:
         return stamp - self._advanced_at.get(name, -inf) > SILENT_S
@@ -70,17 +72,24 @@ class LostPeers:
         if not (end := stamp - data_age(peer)) > self._data_ends.get(name, -inf) + _ROUNDING_S:
             return
         self._data_ends[name], self._advanced_at[name] = end, stamp
-        if peer.pose is not None:
+        if peer.reason_code is ReasonCode.NOT_LINKED or _is_gone(peer):
+            self._sightings.pop(name, None)
+        elif peer.pose is not None:
             poses, covariances = zip(
                 *((each.pose, each.covariance) for each in peer.hypotheses or (peer,)), strict=True
             )
             sigmas = np.array([major_sigma(each[0, 0], each[0, 1], each[1, 1]) for each in covariances])
             self._sightings[name] = _Sighting(se2.compose(T_odom_ego, np.array(poses)), sigmas, self._driven_m)
-        elif peer.reason_code is ReasonCode.NOT_LINKED:
-            self._sightings.pop(name, None)
 
     def _place(self, sighting: _Sighting, T_odom_ego: Pose) -> Iterator[PeerEstimate]:
         drift = DRIFT_SHARE * (self._driven_m - sighting.driven_m)
         for pose, sigma in zip(se2.between(T_odom_ego, sighting.poses), sighting.sigmas, strict=True):
             variance = min(hypot(sigma, BRAKING_SIGMA_M, drift), LARGEST_SIGMA_M) ** 2
             yield PeerEstimate(pose, variance * np.eye(3), Status.POSITION, 1.0, inf)
+
+
+def _is_gone(peer: PeerEstimate) -> bool:
+    """Return whether a peer is out of reach, with a pose so coarse that its region would fill the whole costmap."""
+    if peer.reason_code is not ReasonCode.OUT_OF_REACH or peer.covariance is None:
+        return False
+    return bool(major_sigma(peer.covariance[0, 0], peer.covariance[0, 1], peer.covariance[1, 1]) > REACH_M)

@@ -51,7 +51,8 @@ def test_three_antennas_determine_the_full_pose_at_standstill() -> None:
     assert peer.covariance is not None
     error = np.append(peer.pose[:2] - truth[:2], se2.wrap(peer.pose[2] - truth[2]))
     assert error @ np.linalg.solve(peer.covariance, error) < 16.3  # 99.9 %
-    assert np.degrees(np.sqrt(peer.covariance[2, 2])) < 5.0
+    # The slow errors of parked links do not average out. Nine of about 5 cm on a circle of 0.2 m leave about 7°.
+    assert 5.0 < np.degrees(np.sqrt(peer.covariance[2, 2])) < 10.0
 
 
 def test_two_antennas_leave_a_flip_ambiguity_about_their_baseline() -> None:

@@ -1,0 +1,59 @@
+#include "dgorl/tracking/restarts.hpp"
+
+#include <set>
+
+#include "dgorl/tracking/splitting.hpp"
+
+namespace dgorl {
+namespace {
+
+// In this many keyframes, the other links of a member get their chance to object.
+constexpr int kConfirmations = 3;
+
+// What the recent links of one member say about its place.
+struct Votes {
+  std::set<std::int64_t> clear, blocked;  // the peers with such links
+  bool is_fresh = false, is_faulty = false;
+
+  // A move along the circle around one peer looks like an obstacle to the others, so one peer cannot outvote them.
+  bool agree() const { return !is_faulty && (blocked.empty() || clear.size() > 1); }
+};
+
+Votes count_votes(const Mixture& mixture, int member, double since) {
+  Votes out;
+  for (std::size_t k = 0; k < mixture.links.size(); ++k) {
+    const TrackedLink& link = mixture.links[k];
+    const LinkBelief& belief = mixture.best().links[k];
+    if ((link.key[1] != member && link.key[2] != member) || link.stamp < since - kMeasuredWithin) continue;
+    const std::int64_t peer = link.key[1] == member ? link.key[2] : link.key[1];
+    const bool is_clear = !belief.is_blocked && belief.test.fault_in_open < 0.0;
+    (is_clear ? out.clear : out.blocked).insert(peer);
+    out.is_fresh |= is_clear && link.stamp > since;
+    out.is_faulty |= belief.test.fault_behind_obstacle > 0.0;
+  }
+  return out;
+}
+
+}  // namespace
+
+void switch_off(Mixture& mixture, int member) {
+  mixture.members[member].odometry_record.awaited = kConfirmations;
+  const int bias = mixture.members[member].odometry[OdometryCalibration::kGyroBias];
+  if (mixture.state_of(bias) == kNoState) return;
+  for (Hypothesis& h : mixture.hypotheses)
+    h.gaussian.fade(mixture.state_of(bias), 0.0, h.prior_of(mixture.model->parameters[bias]).variance);
+}
+
+void confirm_restarted(Mixture& mixture, double since) {
+  for (int member = 0; member < mixture.size(); ++member) {
+    int& awaited = mixture.members[member].odometry_record.awaited;
+    if (awaited == 0) continue;
+    const Votes votes = count_votes(mixture, member, since);
+    if (!votes.agree())
+      awaited = kConfirmations;
+    else if (votes.is_fresh)
+      --awaited;
+  }
+}
+
+}  // namespace dgorl
