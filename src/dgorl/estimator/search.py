@@ -13,7 +13,7 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.component import Component, Step
+from dgorl.estimator.graph.component import CoarsePose, Component, Step
 from dgorl.estimator.health.state import HealthState
 from dgorl.estimator.parting import find_coarse_poses
 from dgorl.estimator.recovery import Failures
@@ -35,10 +35,11 @@ def search_and_merge(
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
     with failures.guard(key for each in singles for key in each.segments):
-        found = _expand_trusted_first(checkpoint, unblocked, components)
+        coarse = find_coarse_poses(checkpoint, view)
+        found = _expand_trusted_first(checkpoint, unblocked, components, coarse)
         for component in _select_merged(found, components):
             with suppress(Undetermined):  # The parts then stay apart.
-                started = hand_over(found.view, component, step.now, tracks)
+                started = hand_over(found.view, component, step.now, tracks, coarse)
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         held = checkpoint.health.on_probation(step.now)
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
@@ -48,7 +49,9 @@ def search_and_merge(
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 
-def _expand_trusted_first(checkpoint: Checkpoint, view: MeasurementView, components: Sequence[Component]) -> Expanded:
+def _expand_trusted_first(
+    checkpoint: Checkpoint, view: MeasurementView, components: Sequence[Component], coarse: Sequence[CoarsePose]
+) -> Expanded:
     """Search for the relative poses of components, and merge those that are confirmed.
 
     Excluded robots are searched for only if no trusted robot is ambiguous, so that they influence nobody.
@@ -57,7 +60,7 @@ def _expand_trusted_first(checkpoint: Checkpoint, view: MeasurementView, compone
     valid_from = dict(health.valid_from)
     for key, stamp in checkpoint.parted_at.items():  # Older measurements would merge again what has parted.
         valid_from[key] = max(valid_from.get(key, -inf), stamp - OBSERVABILITY.contact_s, view.horizon(stamp))
-    step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, find_coarse_poses(checkpoint, view))
+    step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, coarse)
     excluded = health.in_state(HealthState.EXCLUDED).keys()
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]

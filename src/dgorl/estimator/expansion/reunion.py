@@ -7,6 +7,7 @@ image, which has another heading or lies on the other side.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from math import log, pi, tau
 from typing import NamedTuple
 
@@ -14,7 +15,8 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import CoarsePose
+from dgorl.estimator.formation.tuning import OBSERVABILITY
+from dgorl.estimator.graph.component import CoarsePose, Component
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.statistics import STATISTICS
@@ -73,3 +75,35 @@ def place_by_ties(ties: Iterable[Tie], poses: Array, body: Indices, newest: Indi
         placed[is_moved] = se2.compose(target, se2.between(placed[newest[b]], placed[is_moved]))
         group[is_moved] = group[newest[a]]
     return placed
+
+
+def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePose]) -> Component:
+    """Give the robots that stood during a reunion their coarse heading, which no range shows.
+
+    ``start`` holds the first poses of the component ``merged``, with the covariance of the last of these.
+    """
+    assert start.covariance is not None
+    keys = start.segments
+    paths = dict(start.sequences)
+    covariance = start.covariance.copy()
+    present = [each for each in coarse if each.reference in keys and each.robot in keys]
+    for a, b, pose, tangent in sorted(present, key=lambda each: float(each.tangent[2, 2])):
+        variance = tangent[2, 2] / STATISTICS.filter.tempering
+        for known, parked, turn in ((a, b, pose[2]), (b, a, -pose[2])):
+            i = 3 * keys.index(known) + 2
+            j = 3 * keys.index(parked) + 2
+            is_informative = covariance[i, i] + variance < SEARCH.max_heading_sigma_rad**2 < covariance[j, j]
+            if not is_informative or not _has_stood(merged, parked) or paths[known] is not start.sequences[known]:
+                continue
+            change = merged.sequences[known].poses[-1, 2] + turn - merged.sequences[parked].poses[-1, 2]
+            paths[parked] = paths[parked]._replace(poses=se2.compose(paths[parked].poses, [0.0, 0.0, change]))
+            jacobian = np.eye(len(covariance))
+            jacobian[j - 2 : j, j - 2 : j] = se2.rotation(-change)
+            jacobian[j] = jacobian[i]
+            covariance = jacobian @ covariance @ jacobian.T
+            covariance[j, j] += variance
+    return replace(start, sequences=paths, covariance=covariance)
+
+
+def _has_stood(component: Component, key: SegmentKey) -> bool:
+    return bool(np.ptp(component.sequences[key].poses[:, :2], axis=0).max() < OBSERVABILITY.negligible_motion_m)

@@ -18,7 +18,8 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.likelihood import find_evidence
 from dgorl.estimator.calibration.priors import expected_covariance, find_provenance
 from dgorl.estimator.calibration.scatter import measure_scatter
-from dgorl.estimator.graph.component import Component, PoseSequence, Step, find_links, with_links
+from dgorl.estimator.expansion.reunion import orient_parked
+from dgorl.estimator.graph.component import CoarsePose, Component, PoseSequence, Step, find_links, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
 from dgorl.estimator.graph.window import Window, assemble, load_into_core
 from dgorl.estimator.optimization import native
@@ -33,7 +34,13 @@ from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 
-def hand_over(view: MeasurementView, component: Component, stamp: float, before: Sequence[Track]) -> Track:
+def hand_over(
+    view: MeasurementView,
+    component: Component,
+    stamp: float,
+    before: Sequence[Track],
+    coarse: Sequence[CoarsePose] = (),
+) -> Track:
     """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
 
     It continues the largest of the tracks ``before`` that it covers. ``view`` leaves out the blocked ranges. Raises
@@ -63,7 +70,8 @@ def hand_over(view: MeasurementView, component: Component, stamp: float, before:
     # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
     noise = {**view.sensors.estimated_noise, **measure_scatter(window, view.sensors)}
     view = view.with_sensors(replace(view.sensors, estimated_noise=noise))
-    start = start_track(view, replace(early, covariance=covariance), begin, earlier, stamp)
+    oriented = orient_parked(replace(early, covariance=covariance), component, coarse)
+    start = start_track(view, oriented, begin, earlier, stamp)
     track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")

@@ -5,8 +5,8 @@ import pytest
 
 from dgorl import se2
 from dgorl.estimator.expansion.hypotheses import probabilities
-from dgorl.estimator.expansion.reunion import Tie, place_by_ties, select_ties, weigh_ties
-from dgorl.estimator.graph.component import CoarsePose
+from dgorl.estimator.expansion.reunion import Tie, orient_parked, place_by_ties, select_ties, weigh_ties
+from dgorl.estimator.graph.component import CoarsePose, Component, PoseSequence
 from dgorl.estimator.store.segments import SegmentKey
 
 MIRRORED = np.array([[[0.0, 0.0, 0.0], [20.0, 30.0, 1.0]], [[0.0, 0.0, 0.0], [20.0, -30.0, -1.0]]])
@@ -40,3 +40,16 @@ def test_the_initial_guess_moves_whole_bodies_to_their_coarse_poses():
     for tie in ties:
         assert se2.between(placed[newest[tie.a]], placed[newest[tie.b]]) == pytest.approx(tie.pose)
     assert se2.between(placed[::2], placed[1::2]) == pytest.approx(se2.between(poses[::2], poses[1::2]))
+
+
+@pytest.mark.parametrize(("heading_sigma", "heading"), [(0.05, 1.7), (1.0, -2.0)])
+def test_a_parked_robot_gets_its_coarse_heading_if_that_is_accurate(heading_sigma, heading):
+    parked, driving = (SegmentKey(name, 0, 0.0) for name in "ab")
+    paths = {parked: np.array([[5.0, 5.0, -2.0]] * 2), driving: np.array([[0.0, 0.0, 0.0], [3.0, 1.0, 0.7]])}
+    merged = Component({key: PoseSequence(0, poses) for key, poses in paths.items()})
+    first = {key: PoseSequence(0, poses[:1]) for key, poses in paths.items()}
+    start = Component(first, covariance=np.diag([0.1, 0.1, 100.0, 0.1, 0.1, 0.01]))
+    coarse = CoarsePose(parked, driving, np.array([9.0, 9.0, -1.0]), np.diag([12.0, 12.0, heading_sigma]) ** 2)
+    found = orient_parked(start, merged, [coarse])
+    assert found.sequences[parked].poses[0] == pytest.approx([5.0, 5.0, heading])
+    assert (found.covariance[2, 2] < 0.02) == (heading_sigma < 0.1)
