@@ -53,10 +53,7 @@ def shadowing(scenario: Scenario, pair: str, ends: Array) -> Array:
     """
     draws = scenario.generator(f"shadowing {pair}").normal(size=(len(ends), 3))
     if scenario.shadowing_correlation > 0:
-        traveled = np.linalg.norm(np.diff(ends, axis=0), axis=-1).sum(axis=-1)
-        correlation = np.exp(-traveled / scenario.shadowing_correlation)
-        for k in range(1, len(draws)):
-            draws[k] = correlation[k - 1] * draws[k - 1] + np.sqrt(1.0 - correlation[k - 1] ** 2) * draws[k]
+        draws = _correlate(draws, _correlation_by_travel(ends, scenario.shadowing_correlation))
     common, own = draws[:, :1], draws[:, 1:]
     share = scenario.reciprocity
     return np.asarray(scenario.shadowing_db * (np.sqrt(share) * common + np.sqrt(1.0 - share) * own))
@@ -75,16 +72,35 @@ def range_bias(scenario: Scenario, a: str, b: str) -> float:
     return sum(float(scenario.generator(f"range bias {name}").normal(0.0, scenario.range_bias)) for name in (a, b))
 
 
-def range_noise(scenario: Scenario, link: str, count: int) -> Array:
-    """Return the errors (count,) of a link's ranges in meters: white noise, plus a slow Gauss–Markov process."""
+def range_noise(scenario: Scenario, link: str, ends: Array) -> Array:
+    """Return the errors (T,) of a link's ranges in meters: white noise, plus a slow Gauss–Markov process."""
+    count = len(ends)
     white = scenario.generator(f"range {link}").normal(0.0, scenario.range_sigma, count)
     if not scenario.range_slow_sigma:
         return white
     slow = scenario.generator(f"slow range {link}").normal(0.0, scenario.range_slow_sigma, count)
-    kept = np.exp(-scenario.period / scenario.range_slow_time)
-    for k in range(1, count):
-        slow[k] = kept * slow[k - 1] + np.sqrt(1.0 - kept**2) * slow[k]
-    return white + slow
+    if scenario.range_slow_distance:
+        return white + _correlate(slow, _correlation_by_travel(ends, scenario.range_slow_distance))
+    return white + _correlate(slow, np.full(count - 1, np.exp(-scenario.period / scenario.range_slow_time)))
+
+
+def _correlation_by_travel(ends: Array, distance: float) -> Array:
+    """Return the correlation (T - 1,) of consecutive steps, which falls to 1/e as the ends travel ``distance``."""
+    traveled = np.linalg.norm(np.diff(ends, axis=0), axis=-1).sum(axis=-1)
+    return np.asarray(np.exp(-traveled / distance))
+
+
+def _correlate(draws: Array, correlation: Array) -> Array:
+    """Turn independent draws (T, ...) into a Gauss–Markov process with the same variance."""
+    process = draws.copy()
+    for k, kept in enumerate(correlation, 1):
+        process[k] = kept * process[k - 1] + np.sqrt(1.0 - kept**2) * draws[k]
+    return process
+
+
+def reach(scenario: Scenario, ends: Array) -> Array:
+    """Return the largest distance (T,) in meters at which radios at ``ends`` (T, 2, 3) measure each other."""
+    return np.asarray(scenario.comm_range * scenario.rack_reach ** obstruction(scenario, ends[:, :, :2]))
 
 
 def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Array]:
@@ -95,6 +111,8 @@ def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Arra
     excess, attenuation = _random_nlos_errors(scenario, pair, len(ends))
     racks = obstruction(scenario, ends[:, :, :2])
     scatter = scenario.generator(f"rack scatter {pair}").lognormal(0.0, RACK_SCATTER, len(ends))
+    if scenario.range_slow_distance:
+        scatter = np.exp(_correlate(np.log(scatter), _correlation_by_travel(ends, scenario.range_slow_distance)))
     return excess + scenario.rack_excess * racks * scatter, attenuation + RSSI_LOSS_DB * racks
 
 

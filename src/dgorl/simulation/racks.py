@@ -37,13 +37,28 @@ class Rack:
 
 
 def place_racks(scenario: Scenario) -> tuple[Rack, ...]:
-    """Return the racks, which stand in the middle of randomly chosen blocks between the aisles."""
+    """Return the racks, which stand in the middle of randomly chosen blocks between the aisles, or in rows."""
+    if scenario.route == "shift":
+        return _place_rows(scenario)
     side, random = scenario.aisles - 1, scenario.generator("racks")
     blocks = random.permutation(side * side)[: round(scenario.racks * side * side)]
     racks = []
     for block in blocks.tolist():
         center = np.add(divmod(block, side), 1.0) * scenario.spacing
         half = random.permutation(RACK_SIZE) * scenario.spacing / 2
+        racks.append(Rack(center - half, center + half, random.uniform(*DENSITY)))
+    return tuple(racks)
+
+
+def _place_rows(scenario: Scenario) -> tuple[Rack, ...]:
+    """Return racks that run along the y axis between randomly chosen aisles, and leave a passage at both ends."""
+    random = scenario.generator("racks")
+    count = scenario.aisles - 1
+    length, width = RACK_SIZE
+    half = np.array([width, count - 1 + length]) * scenario.spacing / 2
+    racks = []
+    for row in random.permutation(count)[: round(scenario.racks * count)].tolist():
+        center = np.array([row + 1, scenario.aisles / 2]) * scenario.spacing
         racks.append(Rack(center - half, center + half, random.uniform(*DENSITY)))
     return tuple(racks)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
@@ -13,7 +13,7 @@ import numpy as np
 from dgorl.errors import expect
 from dgorl.logs.log import Log, attribute_to_robot, in_order
 from dgorl.logs.truth import stationary_truth
-from dgorl.measurements import Height, Measurement, Range, Start
+from dgorl.measurements import Height, Measurement, Movement, Range, Start
 from dgorl.se2 import Array, wrap
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.gyro import yaw_rates
@@ -22,6 +22,7 @@ from dgorl.simulation.odometry import odometry
 from dgorl.simulation.people import wander
 from dgorl.simulation.scenario import START_SIGMA, Scenario
 from dgorl.simulation.sensors import relative_poses, scalar_measurements, tag_ranges
+from dgorl.simulation.shifts import off_times
 from dgorl.simulation.terrain import Landscape
 from dgorl.simulation.world import Trajectories, move
 
@@ -59,13 +60,25 @@ def record_motion(scenario: Scenario, team: Trajectories) -> Log:
         truth[tag] = np.column_stack([stamps, path])
         for k, robot in enumerate(scenario.names):
             measurements += tag_ranges(scenario, robot, tag, team.poses[1:, k], team.heights[1:, k], truth[tag][1:])
+    if off := off_times(scenario):
+        measurements = [m for m in measurements if _are_on(off, robots_of(m), *_span(m))]
     starts = {name: _known_start(scenario, name, team.poses[0, k]) for k, name in enumerate(scenario.names)}
     name = Path(f"simulation-{scenario.seed}")
     log = Log(name, scenario.names, in_order(measurements), truth, starts, _configuration(scenario), {})
     if not scenario.terrain:
         return log
     land = Landscape(scenario)
-    return replace(log, terrain=land.map(), altitudes=tuple(land.altitudes(team.poses[1:], stamps[1:])))
+    altitudes = (m for m in land.altitudes(team.poses[1:], stamps[1:]) if _are_on(off, (m.robot,), m.stamp, m.stamp))
+    return replace(log, terrain=land.map(), altitudes=tuple(altitudes))
+
+
+def _span(m: Measurement) -> tuple[float, float]:
+    return (m.start, m.end) if isinstance(m, Movement) else (m.stamp, m.stamp)
+
+
+def _are_on(off: Mapping[str, tuple[float, float]], robots: tuple[str, ...], start: float, end: float) -> bool:
+    """Return whether none of the robots is switched off between two times in seconds."""
+    return all(end <= off[name][0] or off[name][1] <= start for name in robots if name in off)
 
 
 def _beacon_measurements(scenario: Scenario, beacon: str, team: Trajectories, stamps: Array) -> Iterator[Measurement]:

@@ -1,25 +1,18 @@
-"""Realistic routes: warehouse aisles, a convoy, a wedge formation and mowing lanes.
-
-A path is a sequence of segments with constant body velocity, so the pose at any time has a closed form.
-"""
+"""Realistic routes: warehouse aisles, a convoy, a wedge formation, mowing lanes and shifts."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from math import ceil, pi
+from math import pi
 
 import numpy as np
-from numpy.typing import ArrayLike
 
 from dgorl import se2
 from dgorl.se2 import Array
+from dgorl.simulation.paths import SPOT_TURN_RATE, Segment, follow, in_whole_steps
 from dgorl.simulation.scenario import Scenario
+from dgorl.simulation.shifts import shift_poses
 
-Segment = tuple[float, float, float, float]
-"""Duration in seconds, forward and lateral speed in m/s, and turn rate in rad/s."""
-
-SPOT_TURN_RATE = 0.8
-"""Turn rate of a warehouse robot that turns on the spot, in rad/s."""
 LONGEST_STOP_S = 5.0
 """A warehouse robot waits at half of its stops, for up to this many seconds."""
 LONGEST_LEG_AISLES = 3
@@ -40,18 +33,20 @@ def route_poses(scenario: Scenario, times: Array) -> Array:
     """Return the world poses (T, N, 3) of all robots after they have driven for ``times`` (T,) seconds."""
     if scenario.route == "warehouse":
         return np.stack([_warehouse_poses(scenario, name, times) for name in scenario.names], axis=1)
+    if scenario.route == "shift":
+        return np.stack([shift_poses(scenario, name, times) for name in scenario.names], axis=1)
     random = scenario.generator("route")
     behind, left = _slots(scenario)
     if scenario.route == "mowing":
         origin = np.array([scenario.area / 2, scenario.area / 2, random.uniform(-pi, pi)])
-        path = _follow((0.0, 0.0, 0.0), _lanes(scenario), times)
+        path = follow((0.0, 0.0, 0.0), _lanes(scenario), times)
         return se2.compose(origin, path[:, None] + np.outer(left, [0.0, 1.0, 0.0]))
     # Every robot passes along the same center line. Robots further ahead started further along it.
     head_start = (behind.max() - behind) / scenario.speed
     legs = CONVOY_LEG_M if scenario.route == "convoy" else FORMATION_LEG_M
     segments = _road(scenario, random, legs, BEND_RADIUS_M + float(np.abs(left).max()))
     start = (scenario.area / 2, scenario.area / 2, random.uniform(-pi, pi))
-    center = _follow(start, segments, (times[:, None] + head_start).ravel()).reshape(len(times), -1, 3)
+    center = follow(start, segments, (times[:, None] + head_start).ravel()).reshape(len(times), -1, 3)
     return se2.compose(center, np.outer(left, [0.0, 1.0, 0.0]))
 
 
@@ -64,19 +59,6 @@ def _slots(scenario: Scenario) -> tuple[Array, Array]:
         return np.zeros_like(index), index * scenario.spacing
     behind = np.ceil(index / 2) * scenario.spacing / np.sqrt(2)
     return behind, np.where(index % 2, behind, -behind)
-
-
-def _follow(start: ArrayLike, segments: Iterator[Segment], times: Array) -> Array:
-    """Return the poses (T, 3) at ``times`` on a path that consists of an endless sequence of segments."""
-    begins, poses, twists, end = [0.0], [np.asarray(start, dtype=float)], [], times.max()
-    while begins[-1] <= end:
-        duration, *twist = next(segments)
-        twists.append(twist)
-        poses.append(se2.compose(poses[-1], se2.exp(np.multiply(twist, duration))))
-        begins.append(begins[-1] + duration)
-    index = np.searchsorted(begins, times, side="right") - 1
-    elapsed = times - np.array(begins)[index]
-    return se2.compose(np.array(poses)[index], se2.exp(np.array(twists)[index] * elapsed[:, None]))
 
 
 def _road(
@@ -108,7 +90,7 @@ def _warehouse_poses(scenario: Scenario, name: str, times: Array) -> Array:
     cell, direction = random.integers(aisles, size=2), int(random.integers(4))
     # Each robot keeps its own offset from the middle of the aisle, so that two robots never coincide.
     x, y = (cell + 0.5 + random.uniform(-0.2, 0.2, 2)) * scenario.spacing
-    return _follow((x, y, direction * pi / 2), _errands(scenario, random, cell, direction, aisles), times)
+    return follow((x, y, direction * pi / 2), _errands(scenario, random, cell, direction, aisles), times)
 
 
 def _errands(
@@ -120,11 +102,6 @@ def _errands(
     """
     axes = np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])
 
-    def in_whole_steps(duration: float, x: float, y: float, turn: float) -> Segment:
-        # A step that mixed a turn on the spot with driving could not be reported as one twist.
-        duration = max(ceil(duration / scenario.period), 1) * scenario.period
-        return duration, x / duration, y / duration, turn / duration
-
     while True:
         direction, count = int(random.integers(4)), int(random.integers(1, LONGEST_LEG_AISLES + 1))
         target = cell + count * axes[direction]
@@ -134,10 +111,10 @@ def _errands(
         keeps_heading = scenario.odometry_model == "omnidirectional" and random.uniform() < 0.5
         if direction != facing and not keeps_heading:
             turn = float(se2.wrap((direction - facing) * pi / 2))
-            yield in_whole_steps(abs(turn) / SPOT_TURN_RATE, 0.0, 0.0, turn)
+            yield in_whole_steps(scenario.period, abs(turn) / SPOT_TURN_RATE, 0.0, 0.0, turn)
             facing = direction
         length, cell = count * scenario.spacing, target
         forward, lateral = length * axes[(direction - facing) % 4]
-        yield in_whole_steps(length / scenario.speed, forward, lateral, 0.0)
+        yield in_whole_steps(scenario.period, length / scenario.speed, forward, lateral, 0.0)
         if random.uniform() < 0.5:
-            yield in_whole_steps(random.uniform(0.0, LONGEST_STOP_S), 0.0, 0.0, 0.0)
+            yield in_whole_steps(scenario.period, random.uniform(0.0, LONGEST_STOP_S), 0.0, 0.0, 0.0)

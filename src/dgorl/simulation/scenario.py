@@ -16,7 +16,7 @@ from dgorl.io.text import nearest
 from dgorl.measurements import LONGEST
 
 Motion = Literal["random-walk", "formation", "straight", "static"]
-Route = Literal["none", "warehouse", "convoy", "formation", "mowing"]
+Route = Literal["none", "warehouse", "convoy", "formation", "mowing", "shift"]
 Sensor = Literal["rssi", "range", "bearing", "pose"]
 
 RSSI_AT_1M_DBM = -40.0
@@ -43,6 +43,9 @@ _PREREQUISITES = {
     "nlos_burst": "nlos",
     "nlos_excess": "nlos",
     "rack_excess": "racks",
+    "rack_reach": "racks",
+    "switched_off": "break_time",
+    "range_slow_distance": "range_slow_sigma",
     "walking_speed": "people",
     "range_slow_time": "range_slow_sigma",
     **dict.fromkeys(
@@ -50,10 +53,12 @@ _PREREQUISITES = {
     ),
 }
 """Maps a scenario parameter to the parameter that must also be set for it to have any effect."""
-_FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading", "racks")
+_FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading", "racks", "rack_reach")
+_ROUTES_IN_AISLES = ("warehouse", "shift")
 _MAY_BE_ZERO = (
     *("speed", "shadowing_correlation", "wheel_lag", "parked", "nlos_burst", "range_bias", "rssi_offset_db"),
     *("gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "range_slow_sigma"),
+    *("break_time", "range_slow_distance"),
 )
 
 
@@ -178,7 +183,7 @@ class Scenario:
     declare_radio: bool = True
     """The log's settings include the path-loss model, unless this is turned off."""
     racks: float = 0.0
-    """Fraction of the blocks between warehouse aisles that hold a rack. A link through a rack is NLOS."""
+    """Fraction of the blocks between warehouse aisles that hold a rack, or of the rows in a shift. Racks cause NLOS."""
     rack_excess: float = 0.6
     """Mean amount by which a range across the width of one rack is too long, in meters."""
     range_slow_sigma: float = 0.0
@@ -191,12 +196,21 @@ class Scenario:
     """Speed of the people, in m/s."""
     stall: str | None = None
     """Stall a robot. With NAME@T:SECONDS, it stands for that long from time T on, while its wheels keep turning."""
+    break_time: float = 0.0
+    """Duration of the break in the middle of a shift, which all robots spend in their docks, in seconds."""
+    switched_off: int = 0
+    """Number of robots that are switched off for most of the break. These are the last robots of the team."""
+    rack_reach: float = 1.0
+    """Factor on the reach of ranges and RSSI for each rack that a link crosses, from 0 to 1."""
+    range_slow_distance: float = 0.0
+    """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's excess."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
         self._check_values()
         self._check_size()
         self._check_combinations()
+        self._check_shift()
         self.carried()
         self.stalled()
 
@@ -240,7 +254,7 @@ class Scenario:
 
     def _expected_measurements(self) -> float:
         """Estimate the number of measurements from the fraction of the area that one radio covers."""
-        is_spread_out = self.route in ("none", "warehouse") and self.motion != "formation"
+        is_spread_out = self.route in ("none", *_ROUTES_IN_AISLES) and self.motion != "formation"
         coverage = min(pi * min(self.comm_range / self.area, 1.0) ** 2, 1.0) if is_spread_out else 1.0
         links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons + self.people)
         per_link = {"rssi": 2, "range": self.antennas**2, "bearing": 2, "pose": 1}
@@ -257,18 +271,33 @@ class Scenario:
             raise ConfigurationError("declare_odometry has no effect without odometry_type or route. Set one of them.")
         if self.people and "range" not in self.sensors:
             raise ConfigurationError("the tags of people are located by ranges. Add range to sensors.")
-        if self.racks and self.route != "warehouse":
-            raise ConfigurationError("racks stand between the aisles of a warehouse. Set route to warehouse.")
+        if self.racks and self.route not in _ROUTES_IN_AISLES:
+            raise ConfigurationError("racks stand between the aisles of a warehouse. Set route to warehouse or shift.")
+        if self.range_slow_distance and self.range_slow_time != Scenario.range_slow_time:
+            raise ConfigurationError("range_slow_time and range_slow_distance exclude each other. Set only one.")
         if self.route != "none":
             if self.motion != Scenario.motion:
                 raise ConfigurationError("route and motion both select how the robots move. Set only one of them.")
             _require(self.speed >= 1e-3, "speed", "at least 0.001 m/s on a route", self.speed)
-            if self.route == "warehouse":
+            if self.route in _ROUTES_IN_AISLES:
                 expected = f"at least {2 * self.spacing:g} m, to hold two aisles"
                 _require(self.area >= 2 * self.spacing, "area", expected, self.area)
         elif self.motion in ("random-walk", "formation"):
             expected = f"at least {4 * self.margin:g} m, so that the robots have room to turn at the border"
             _require(self.area >= 4 * self.margin, "area", expected, self.area)
+
+    def _check_shift(self) -> None:
+        expected = f"from 0 to {self.robots}, the team size"
+        _require(0 <= self.switched_off <= self.robots, "switched_off", expected, self.switched_off)
+        if self.route == "shift":
+            expected = f"at most {self.aisles**2} with this area and spacing, so that each has a dock"
+            _require(self.robots <= self.aisles**2, "robots", expected, self.robots)
+        if self.break_time:
+            if self.route != "shift":
+                raise ConfigurationError("break_time has no effect outside a shift. Set route to shift.")
+            working = self.duration - self.parked
+            expected = f"longer than wheel_lag and shorter than the shift of {working:g} s"
+            _require(self.wheel_lag < self.break_time < working, "break_time", expected, self.break_time)
 
     @property
     def names(self) -> tuple[str, ...]:

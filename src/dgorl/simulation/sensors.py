@@ -10,7 +10,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
-from dgorl.simulation.links import nlos_errors, range_bias, range_noise, rssi
+from dgorl.simulation.links import nlos_errors, range_bias, range_noise, reach, rssi
 from dgorl.simulation.people import body_excess
 from dgorl.simulation.scenario import Scenario
 
@@ -31,23 +31,24 @@ def scalar_measurements(
     if not len(in_range):  # This is true for most pairs of a large team.
         return
     excess, attenuation = nlos_errors(scenario, pair, ends)
+    in_reach = np.flatnonzero(distance <= reach(scenario, ends))
     if "rssi" in scenario.sensors:
         dbm = rssi(scenario, a, b, ends) - attenuation[:, None]
-        for k in in_range:
+        for k in in_reach:
             yield Rssi(a, b, float(stamps[k]), float(dbm[k, 0]))
             yield Rssi(b, a, float(stamps[k]), float(dbm[k, 1]))
     if "range" in scenario.sensors:
         offset = excess + range_bias(scenario, a, b)
-        noise = range_noise(scenario, pair, len(stamps))
+        noise = range_noise(scenario, pair, ends)
         ranges = np.maximum(distance + noise + offset, 0.0)
-        for k in in_range if not scenario.mounts else ():
+        for k in in_reach if not scenario.mounts else ():
             robot, peer = (a, b) if k % 2 == 0 else (b, a)
             yield Range(robot, peer, float(stamps[k]), float(ranges[k]), scenario.range_sigma)
         for (one, at_a), (other, at_b) in product(scenario.mounts.items(), repeat=2):
             horizontal = se2.transform(poses[:, 1], at_b) - se2.transform(poses[:, 0], at_a)
             slant = np.hypot(np.hypot(*horizontal.T), heights[:, 1] - heights[:, 0])
-            noise = range_noise(scenario, f"{pair} {one} {other}", len(stamps))
-            for k in in_range:
+            noise = range_noise(scenario, f"{pair} {one} {other}", ends)
+            for k in in_reach:
                 measured = max(float(slant[k] + noise[k] + offset[k]), 0.0)
                 yield Range(a, b, float(stamps[k]), measured, scenario.range_sigma, None, one, other)
     if "bearing" in scenario.sensors:
@@ -71,8 +72,8 @@ def tag_ranges(
         antenna, link = se2.transform(poses, mount), f"{pair} {name}"
         distance = np.hypot(np.hypot(*(positions - antenna).T), heights)
         excess = body_excess(person[:, 1:], antenna, scenario.generator(f"body {link}"))
-        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, count), 0.0).tolist()
-        for k in np.flatnonzero(distance <= scenario.comm_range):
+        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, ends), 0.0).tolist()
+        for k in np.flatnonzero(distance <= reach(scenario, ends)):
             yield Range(robot, tag, stamps[k], ranges[k], scenario.range_sigma, None, name or None)
 
 
