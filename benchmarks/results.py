@@ -27,6 +27,7 @@ from benchmarks import (
     reading,
     real_teams,
     recordings,
+    shifts,
     smoothing,
     speed,
     stalls,
@@ -49,6 +50,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "paper": paper.measure,
     "faults": faults.measure,
     "stalls": stalls.measure,
+    "shifts": shifts.measure,
     "tags": tags.measure,
     "active": active.measure,
     "speed": speed.measure,
@@ -58,7 +60,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-IN_MANUAL = {"real", "stalls", "speed", "prediction"}
+IN_MANUAL = {"real", "stalls", "shifts", "speed", "prediction"}
 """The sections of ``PAGE``. The others are on ``FURTHER_PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {"smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}

@@ -7,13 +7,14 @@ from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
-from benchmarks import faults, tag_population, teams
+from benchmarks import faults, shifts, tag_population, teams
 from benchmarks.population import Team, draw_team
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
 
 DURATION_S, MOST_ROBOTS = 80.0, 4
 """Most families are this short and small, so that more teams fit into the gate's time."""
 LARGE_TEAMS = (8, 12, 10, 20)
+SHIFT_S = 360.0
 
 
 class GateTeam(NamedTuple):
@@ -139,6 +140,13 @@ def _large(number: int) -> Log:
     return simulate(replace(scenario, gyro=number % 3 == 0))
 
 
+def _shift(number: int) -> Log:
+    site = list(shifts.SITES)[number // 3 % len(shifts.SITES)]
+    scenario = shifts.draw_shift(site, number, SHIFT_S)
+    robots = min(scenario.robots, MOST_ROBOTS)
+    return simulate(replace(scenario, robots=robots, switched_off=min(scenario.switched_off, robots)))
+
+
 FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "random": lambda number: draw_team(number).simulate(),
     "convoy": _convoy,
@@ -152,6 +160,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "kidnapped": _kidnapped,
     "stalled": _stalled,
     "large": _large,
+    "shift": _shift,
 }
 
 
@@ -161,6 +170,7 @@ def _alternating(family: str, first: int, count: int) -> list[GateTeam]:
 
 TEAMS = (
     *_alternating("large", 0, 4),  # The slowest teams come first, so that all processes finish together.
+    *_alternating("shift", 1800, 9),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
     *(GateTeam("random", number, "known") for number in (26, 40, 42, 47, 58, 65, 74)),
