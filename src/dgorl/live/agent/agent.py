@@ -34,7 +34,7 @@ from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
 from dgorl.protocol.bundles.keys import Signer
-from dgorl.protocol.bundles.wire import open_sealed, seal
+from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.sensing.corrections import describe_unknown_names
@@ -85,7 +85,8 @@ class Agent:
         self._signer, self._wire_bytes = signer, wire_bytes
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
-        self._upgrades, self._continuity = UpgradeCheck(), Continuity()
+        self._upgrades = UpgradeCheck()
+        self._continuity = Continuity(journal.jumps)
         self._last_message = now
         self._clock_step = -inf, 0.0
         self._bundles = 0
@@ -191,6 +192,7 @@ class Agent:
         """
         self.journal.set_robots(team.roster.robots)
         self.team = team
+        self._estimator.extend_team(team)
         self._gossip.extend_team(team.roster, team.configuration_hash)
         self._gossip.accept_hashes(team.accepted_hashes)
         key = self.robot, self.journal.epoch
@@ -372,6 +374,7 @@ class Agent:
         self._update_stamp = None
         try:
             self.journal.flush()
+            self.journal.set_jumps(self._continuity.jumps.highest)
             self._sensors.save()
         except JournalError as error:
             self._note_journal_error(error)
@@ -423,7 +426,9 @@ class Agent:
         The number counts how often this robot has been kidnapped since its odometry last restarted.
         """
         known = list(self._open_bundles(self.journal.known))
-        self._gossip.restore(known, self.journal.accepted, now)
+        # Peers would reject a bundle that names a retired robot, so only the estimator gets those.
+        shareable = [sealed for sealed in known if names_only_members(sealed.bundle, self.team.roster)]
+        self._gossip.restore(shareable, self.journal.accepted, now)
         for sealed in known:
             self._estimator.offer(sealed)
         own = [s.bundle for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch)]
@@ -434,11 +439,11 @@ class Agent:
     def _open_bundles(self, known: Iterable[bytes]) -> Iterator[Sealed]:
         """Verify and decode signed bundles from the journal.
 
-        Those that the team file rules out are skipped.
+        Those whose author or key has left the team file are skipped.
         """
         for data in known:
             try:
-                yield open_sealed(data, self.team.roster)
+                yield open_stored(data, self.team.roster)
             except Rejected as error:
                 self._rejected[error.reason] += 1
 

@@ -31,6 +31,7 @@ from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at,
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.runtime.deferred import changed
 from dgorl.sensing.corrections import split_corrections
 
 if TYPE_CHECKING:
@@ -88,6 +89,7 @@ class Estimator:
         self._anticipated, self._cpu_ahead_s = -inf, 0.0
         self._is_shared = team.configuration.clock == "shared"
         self._clock, self._file, self._journal = clock, team, journal
+        self._roster = team.roster
         self._ego = team.frame_of(clock[0])
         self._open_bundles, self._on_journal_error = open_bundles, on_journal_error
         self._guard = FailureGuard(team.configuration.history)
@@ -110,6 +112,10 @@ class Estimator:
     def failures(self) -> deque[Failure]:
         """Estimator exceptions that wait to be logged."""
         return self._guard.failures
+
+    def extend_team(self, team: TeamFile) -> None:
+        """Continue with a team file that only adds robots."""
+        self._roster = team.roster
 
     def offer(self, sealed: Sealed) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
@@ -187,9 +193,10 @@ class Estimator:
                 stamp, own_stamp = self._continuity.timestamps.choose_on_own_clock(stamp, self._team_stamp, now)
                 team = self._team.update(stamp)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
-                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
+                estimate = self._without_retired(estimate)
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
+                parts = peers_of(predictor.estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 tag = None if self._ego == self._clock[0] else self._clock[0]
                 self.latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
         if self.latest is None:
@@ -198,6 +205,11 @@ class Estimator:
         self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began
         return parts
+
+    def _without_retired(self, estimate: Estimate) -> Estimate:
+        """Leave out the peers that have left the team file. Stored bundles still name them."""
+        peers = {name: peer for name, peer in estimate.items() if name == WORLD or self._roster.measurable(name)}
+        return estimate if len(peers) == len(estimate) else changed(estimate, peers=peers)
 
     def _height_at(self, stamp: float) -> tuple[float, float] | None:
         """Return the robot's height and its variance at ``stamp`` seconds of team time, if it has measured any."""
@@ -273,6 +285,7 @@ class Estimator:
         """Create an estimator with the measurements in ``known`` and the initial poses from ``since`` seconds on."""
         configuration = self._file.configuration
         self._team = create_team(configuration, self._clock)
+        self._continuity.jumps.restart()
         self._feed = Feed(configuration, self._clock)
         self._ahead: list[Sealed] = []
         """Bundles that were accepted between updates. The journal lists them with the next update."""

@@ -170,10 +170,22 @@ def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
     """Verify and decode a signed bundle. Raises Rejected if any part of it is invalid."""
+    return Sealed(data, content(_verified_body(data, roster, limits), roster))
+
+
+def open_stored(data: bytes, roster: Roster) -> Sealed:
+    """Verify and decode a bundle that was accepted earlier. It may have measured devices that have left the team.
+
+    Raises Rejected if it is damaged, or if its author or its key is not in the roster.
+    """
+    return Sealed(data, _valid_bundle(_verified_body(data, roster, LIMITS)))
+
+
+def _verified_body(data: bytes, roster: Roster, limits: SizeLimits) -> Body:
     signature, text = unwrap_bundle(data, limits.bundle)
     body = peek(text, roster)
     verify(PURPOSE, body.robot, signature, text, roster, version_of(data))
-    return Sealed(data, content(body, roster))
+    return body
 
 
 def reopen(data: bytes) -> Sealed:
@@ -200,18 +212,36 @@ def peek(text: bytes, roster: Roster) -> Body:
 
 def content(body: Body, roster: Roster) -> Bundle:
     """Build the measurements of a decoded bundle. Raises Rejected for an impossible value or an unknown robot."""
+    bundle = _valid_bundle(body)
+    _check_names(bundle, body.names, roster)
+    return bundle
+
+
+def names_only_members(bundle: Bundle, roster: Roster) -> bool:
+    """Return whether a robot with this roster would accept all names in a bundle."""
+    try:
+        _check_names(bundle, peers(bundle), roster)
+    except Rejected:
+        return False
+    return True
+
+
+def _check_names(bundle: Bundle, names: Iterable[str], roster: Roster) -> None:
+    clocks = {reading.peer for reading in bundle.clocks}
+    for name in names:
+        if not (name in roster if name in clocks else roster.measurable(name)):
+            raise Rejected(Reason.UNKNOWN, f"{bundle.robot} measured `{name}`, which is not in the team file")
+    if WORLD in clocks and any(WORLD in robots_of(m) for m in bundle.measurements):
+        raise Rejected(Reason.UNKNOWN, f"{bundle.robot} measured `{WORLD}`, which has no radio")
+    if bundle.robot == WORLD and not roster.passive.issuperset(robots_of(m)[0] for m in bundle.measurements):
+        raise Rejected(Reason.SENDER, "the gateway may pass on only the measurements of tags and beacons")
+
+
+def _valid_bundle(body: Body) -> Bundle:
     try:
         bundle = _bundle(body)
     except (MeasurementError, IndexError) as error:
         raise Rejected(Reason.MALFORMED, str(error)) from error
-    clocks = {reading.peer for reading in bundle.clocks}
-    for name in body.names:
-        if not (name in roster if name in clocks else roster.measurable(name)):
-            raise Rejected(Reason.UNKNOWN, f"{body.robot} measured `{name}`, which is not in the team file")
-    if WORLD in clocks and any(WORLD in robots_of(m) for m in bundle.measurements):
-        raise Rejected(Reason.UNKNOWN, f"{body.robot} measured `{WORLD}`, which has no radio")
-    if body.robot == WORLD and not roster.passive.issuperset(robots_of(m)[0] for m in bundle.measurements):
-        raise Rejected(Reason.SENDER, "the gateway may pass on only the measurements of tags and beacons")
     if not -LARGEST <= bundle.cut <= LARGEST:
         raise Rejected(Reason.MALFORMED, "the bundle's creation time is invalid")
     if any(known_at(m) > bundle.cut for m in bundle.measurements):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import inf
 from typing import NamedTuple
@@ -11,7 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, sensors_of
+from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, jumps_of, sensors_of
 
 BATCH = 500
 """The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
@@ -35,6 +35,7 @@ class RestoredState(NamedTuple):
     accepted: frozenset[tuple[str, int]]
     written: int
     sensors: SensorRecord
+    jumps: Mapping[str, int]
 
 
 class Entry(NamedTuple):
@@ -85,6 +86,11 @@ class Entries:
         text = msgspec.json.encode(sensors).decode()
         self._database.execute("INSERT OR REPLACE INTO facts VALUES ('sensors', ?)", (text,))
 
+    def set_jumps(self, jumps: Mapping[str, int]) -> None:
+        """Replace the highest published counters of jumps."""
+        text = msgspec.json.encode(jumps).decode()
+        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('jumps', ?)", (text,))
+
     def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
         body = msgspec.msgpack.encode([self.number(sealed) for sealed in accepted])
@@ -117,7 +123,9 @@ class Entries:
             (facts["robot"], facts["epoch"]),
         ).fetchone()
         written = 0 if largest is None else int(largest) + 1
-        return RestoredState(facts["team"], facts["robot"], epoch, last, known, accepted, written, sensors_of(facts))
+        return RestoredState(
+            facts["team"], facts["robot"], epoch, last, known, accepted, written, sensors_of(facts), jumps_of(facts)
+        )
 
     def size(self) -> int:
         """Return the number of bytes in use, not counting the write-ahead log."""

@@ -79,6 +79,8 @@ class Journal:
     notices: tuple[str, ...]
     sensors = SensorRecord()
     """What the agent last recorded about its own sensors."""
+    jumps: Mapping[str, int]
+    """The highest counters of jumps that the agent has published."""
     refused = ""
     """The disk error that prevents journaling. It is only set in :class:`~dgorl.protocol.journal.none.NoJournal`."""
     _run: Run
@@ -104,6 +106,7 @@ class Journal:
             self._entries = Entries(self._database)
             self._now = self.last = memory.last
             self.known, self.accepted, self.sensors = memory.known, memory.accepted, memory.sensors
+            self.jumps = memory.jumps
             notices = [f"{path}: cannot be read, set aside as {aside.name}"] if aside else []
             self.notices = (*notices, *self._resume(state, memory, roster.team, epoch))
             self.born = self._born(roster)
@@ -217,6 +220,13 @@ class Journal:
         with self._committed("normal"):
             self._entries.set_sensors(sensors)
         self.sensors = sensors
+
+    def set_jumps(self, jumps: Mapping[str, int]) -> None:
+        """Record the counters of jumps, if they have changed. Raises JournalError if writing fails."""
+        if jumps != self.jumps:
+            with self._committed(self._synchronous):
+                self._entries.set_jumps(jumps)
+            self.jumps = dict(jumps)
 
     def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.

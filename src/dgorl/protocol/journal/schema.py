@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 from urllib.parse import quote
 
 import msgspec
@@ -114,6 +114,13 @@ def sensors_of(facts: Mapping[str, str]) -> SensorRecord:
         record = msgspec.json.decode(facts.get("sensors", "{}"), type=SensorRecord)
         return record if record.gyro.scale else SensorRecord()
     return SensorRecord()
+
+
+def jumps_of(facts: Mapping[str, str]) -> dict[str, int]:
+    """Return the highest published counters of jumps, which are empty if the journal has none or damaged ones."""
+    with suppress(msgspec.MsgspecError, TypeError):
+        return msgspec.json.decode(facts.get("jumps", "{}"), type=dict[str, Annotated[int, msgspec.Meta(ge=0)]])
+    return {}
 
 
 class JournalError(DgorlError):
