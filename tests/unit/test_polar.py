@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from dgorl import PeerEstimate, PeerHypothesis, ReasonCode, Status
+from dgorl.polar import Polar, check_against_ranges, to_polar
 
 COVARIANCE = np.diag([0.09, 0.01, 0.01])
 
@@ -75,3 +76,52 @@ def test_without_a_fresh_range_the_distance_of_hypotheses_is_widened():
 def test_hypotheses_at_different_distances_widen_the_distance():
     modes = tuple(PeerHypothesis(0.5, np.array([0.0, y, 0.0]), COVARIANCE) for y in (3.0, 5.0))
     assert peer(0.0, 3.0, hypotheses=modes).distance_sigma == pytest.approx(sqrt(0.01 + 2.0**2 / 2))
+
+
+@pytest.mark.parametrize("is_tangent", [False, True])
+def test_a_tilted_ellipse_is_projected_in_its_own_axes(is_tangent):
+    pose = np.array([3.0, 4.0, np.arctan2(3, 4)])
+    tilted = np.array([[0.5, 0.2, 0.0], [0.2, 0.3, 0.0], [0.0, 0.0, 0.1]])
+    sight = np.array([0.96, 0.28, 0.0] if is_tangent else [0.6, 0.8, 0.0])
+    along = sight @ tilted @ sight
+    polar = to_polar(pose, [(1.0, pose, COVARIANCE, tilted) if is_tangent else (1.0, pose, tilted, None)])
+    assert polar == pytest.approx((5.0, sqrt(along), np.arctan2(4, 3), sqrt(0.8 - along) / 5))
+
+
+def test_the_probability_that_no_mode_has_widens_only_the_bearing():
+    pose = np.array([0.0, 3.0, 0.0])
+    assert to_polar(pose, [(0.25, pose, COVARIANCE, None)]) == pytest.approx((3, 0.1, pi / 2, sqrt(0.01 + pi**2) / 2))
+
+
+def test_a_bearing_is_at_worst_uniform():
+    assert peer(0.0, 0.01).bearing_sigma == pytest.approx(pi / sqrt(3))
+
+
+def test_without_a_finite_mode_nothing_is_known():
+    pose = np.ones(3)
+    assert to_polar(pose, []) == to_polar(pose, [(1.0, pose, np.full((3, 3), np.nan), None)]) == Polar()
+    assert check_against_ranges(Polar(), (1.0, 2.0), is_located=True, is_tag=False) == Polar()
+
+
+@pytest.mark.parametrize(
+    ("distance", "is_located", "variance"),
+    [(2.0, True, 0.02 * 2), (6.0, True, 0.02 * 4), (6.0, False, 0.04 * 2**2 + 0.04 * 4)],
+)
+def test_a_distance_on_its_bounds_agrees_with_them(distance, is_located, variance):
+    checked = check_against_ranges(Polar(distance, 0.1, 1.0, 0.2), (2.0, 6.0), is_located=is_located, is_tag=False)
+    assert checked == pytest.approx((distance, sqrt(0.01 + variance), 1.0, 0.2))
+
+
+@pytest.mark.parametrize(("given", "widened"), [(0.8, sqrt(0.32 + pi**2 / 6)), (None, None)])
+def test_a_located_pose_beyond_its_ranges_is_wrong_half_of_the_time(given, widened):
+    checked = check_against_ranges(Polar(9.0, 0.1, 1.0, given), (2.0, 6.0), is_located=True, is_tag=True)
+    assert checked == pytest.approx((4.0, sqrt(16 / 12 + 25 / 2), 1.0, widened))
+
+
+def test_a_nearer_hypothesis_widens_the_distance_too():
+    modes = tuple(PeerHypothesis(0.5, np.array([0.0, y, 0.0]), COVARIANCE) for y in (5.0, 2.0))
+    assert peer(0.0, 5.0, hypotheses=modes).distance_sigma == pytest.approx(sqrt(0.01 + 3.0**2 / 2))
+
+
+def test_a_distance_whose_square_underflows_has_any_bearing():
+    assert peer(0.0, 1e-200).bearing_sigma == pytest.approx(pi / sqrt(3))
