@@ -15,6 +15,8 @@ DURATION_S, MOST_ROBOTS = 80.0, 4
 """Most families are this short and small, so that more teams fit into the gate's time."""
 LARGE_TEAMS = (8, 12, 10, 20)
 SHIFT_S = 360.0
+SHIFT_AREA_M = 110.0
+"""On a larger site, robots would not return from a distant errand within so short a shift."""
 
 
 class GateTeam(NamedTuple):
@@ -144,7 +146,8 @@ def _shift(number: int) -> Log:
     site = list(shifts.SITES)[number // 3 % len(shifts.SITES)]
     scenario = shifts.draw_shift(site, number, SHIFT_S)
     robots = min(scenario.robots, MOST_ROBOTS)
-    return simulate(replace(scenario, robots=robots, switched_off=min(scenario.switched_off, robots)))
+    area = min(scenario.area, SHIFT_AREA_M)
+    return simulate(replace(scenario, area=area, robots=robots, switched_off=min(scenario.switched_off, robots)))
 
 
 FAMILIES: Mapping[str, Callable[[int], Log]] = {
