@@ -10,18 +10,23 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass
-from math import floor
+from math import floor, hypot, inf
 
 import numpy as np
 
 from dgorl import se2
 from dgorl.errors import ConfigurationError
 from dgorl.se2 import Array, wrap
+from dgorl.simulation.odometry import ERRORS
 from dgorl.simulation.routes import route_poses
 from dgorl.simulation.scenario import Scenario
 
 TURN_RATE = 1.0
 """Largest turn rate of a random walk in rad/s, except when it turns back at the border."""
+FASTEST_TURN_RATE = 10.0
+"""With its default settings, the estimator takes a faster reported turn for an odometry discontinuity, in rad/s."""
+TURN_MARGIN_SIGMAS = 4.0
+"""A turn at the border stays below that rate by this many standard deviations of the odometry's error."""
 
 LOWEST, HIGHEST = 1.0, 4.0
 """Lowest and highest flight height of a drone, in meters."""
@@ -159,7 +164,23 @@ def _command(scenario: Scenario, poses: Array, pending: list[Array], part: float
         twists[:, 1] = _turn(scenario, middle[None], np.array([heading]))
     elif leaving.any():
         twists[leaving, 1] = _turn(scenario, end[leaving, :2], begin[leaving, 2])
+    # A robot that needs several steps to turn back does so on the spot, so that it stays in the area.
+    limit = _turn_rate_limit(scenario)
+    twists[np.abs(twists[:, 1]) > limit, 0] = 0.0
+    twists[:, 1] = np.clip(twists[:, 1], -limit, limit)
     return twists
+
+
+def _turn_rate_limit(scenario: Scenario) -> float:
+    """Return the fastest turn at the border in rad/s. From the paper's period on, any turn takes a single step."""
+    if scenario.period >= Scenario.period:
+        return inf
+    if scenario.odometry_model is None:
+        return 0.999 * FASTEST_TURN_RATE  # Rounded timestamps must not take it over the limit.
+    errors = ERRORS[scenario.odometry_model]
+    noise = errors.turn_noise / (FASTEST_TURN_RATE * scenario.period) ** 0.5
+    margin = TURN_MARGIN_SIGMAS * scenario.odometry_noise * hypot(errors.turn_scale, noise)
+    return max(FASTEST_TURN_RATE / (errors.turn_ratio * (1.0 + margin)), TURN_RATE)
 
 
 def _turn(scenario: Scenario, positions: Array, headings: Array) -> Array:
