@@ -58,7 +58,6 @@ def test_jumps_rise_when_the_reference_is_retired_and_with_each_restart(team, tm
         after = reports_of_r2(team, until)
         assert after[-1].team_pose.frame == "r2/odom"
         assert min(each.team_pose.jumps for each in after if each.team_pose) > before.team_pose.jumps
-        assert after[0].peers["r3"].jumps > before.peers["r3"].jumps
         before = after[-1]
 
 
@@ -69,6 +68,6 @@ def test_a_stored_bundle_of_a_removed_key_or_robot_is_rejected(listed):
         open_stored(data, Roster("lab", {listed: generate().public}))
 
 
-@pytest.mark.parametrize("facts", [{}, {"jumps": "{"}, {"jumps": '{"r1": -1}'}, {"jumps": 3}])
+@pytest.mark.parametrize("facts", [{}, {"jumps": "{"}, {"jumps": "-1"}, {"jumps": 3}])
 def test_missing_or_damaged_counters_start_again(facts):
-    assert jumps_of(facts) == {}
+    assert jumps_of(facts) == 0

@@ -374,7 +374,7 @@ class Agent:
         self._update_stamp = None
         try:
             self.journal.flush()
-            self.journal.set_jumps(self._continuity.jumps.highest)
+            self.journal.set_jumps(self._continuity.unused_jumps)
             self._sensors.save()
         except JournalError as error:
             self._note_journal_error(error)

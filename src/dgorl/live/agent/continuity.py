@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from dataclasses import replace
 from math import hypot
 
 from dgorl import se2
 from dgorl.estimate import Estimate
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps
-from dgorl.live.agent.jump_counters import JumpCounters
 from dgorl.live.telemetry.report import Pose
+from dgorl.runtime.deferred import changed
 
 JUMP_M, JUMP_RAD = 0.25, 0.1
 """The team frame has jumped if it moves the robot by more than this, which is beyond the noise of an update."""
@@ -20,26 +20,36 @@ class Continuity:
     """Sums up the robot's own motion as ``dead_reckoning``, and counts the jumps that no estimate can see.
 
     When the reference's backlog arrives after an outage, the data no longer show that the frame was propagated.
-    ``published_jumps`` are the highest counters of earlier runs.
+    ``unused_jumps`` is above every counter of the team pose that was published, also in earlier runs.
     """
 
-    def __init__(self, published_jumps: Mapping[str, int]) -> None:
+    def __init__(self, unused_jumps: int) -> None:
         self.dead_reckoning: Pose = (0.0, 0.0, 0.0)
         self.timestamps = Timestamps()
         self._previous: Predictor | None = None
-        self.jumps = JumpCounters(published_jumps)
+        self.unused_jumps = unused_jumps
+        self._jumps = unused_jumps
+
+    def note_new_estimator(self) -> None:
+        """Count a jump, because a new estimator finds the frame anew and counts from zero."""
+        self._jumps = self.unused_jumps
 
     def follow(self, predictor: Predictor) -> Predictor:
-        """Take the predictor of the next estimate, and return it with the counters of jumps to publish."""
+        """Take the predictor of the next estimate, and return it with the team frame's further jumps."""
         previous, self._previous, estimate = self._previous, predictor, predictor.estimate
         if previous is not None and (elapsed := estimate.stamp - previous.estimate.stamp) >= 0:
             step = previous.dead_reckoning.step(estimate.robot, estimate.stamp, previous.estimate.twist, elapsed)
             if step is not None:
                 x, y, theta = se2.compose(self.dead_reckoning, step.motion).tolist()
                 self.dead_reckoning = x, y, theta
-            if _has_jumped(previous, estimate):
-                self.jumps.count_frame_jump()
-        return predictor._replace(estimate=self.jumps.apply(estimate))
+            self._jumps += _has_jumped(previous, estimate)
+        if (own := estimate.team_pose) is None:
+            return predictor
+        jumps = own.jumps + self._jumps
+        self.unused_jumps = max(self.unused_jumps, jumps + 1)
+        if not self._jumps:
+            return predictor
+        return predictor._replace(estimate=changed(estimate, team_pose=replace(own, jumps=jumps)))
 
 
 def _has_jumped(previous: Predictor, estimate: Estimate) -> bool:

@@ -194,9 +194,9 @@ class Estimator:
                 team = self._team.update(stamp)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
+                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
-                parts = peers_of(predictor.estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
                 tag = None if self._ego == self._clock[0] else self._clock[0]
                 self.latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
         if self.latest is None:
@@ -285,7 +285,7 @@ class Estimator:
         """Create an estimator with the measurements in ``known`` and the initial poses from ``since`` seconds on."""
         configuration = self._file.configuration
         self._team = create_team(configuration, self._clock)
-        self._continuity.jumps.restart()
+        self._continuity.note_new_estimator()
         self._feed = Feed(configuration, self._clock)
         self._ahead: list[Sealed] = []
         """Bundles that were accepted between updates. The journal lists them with the next update."""

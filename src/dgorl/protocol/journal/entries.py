@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from math import inf
 from typing import NamedTuple
@@ -35,7 +35,7 @@ class RestoredState(NamedTuple):
     accepted: frozenset[tuple[str, int]]
     written: int
     sensors: SensorRecord
-    jumps: Mapping[str, int]
+    jumps: int
 
 
 class Entry(NamedTuple):
@@ -86,10 +86,9 @@ class Entries:
         text = msgspec.json.encode(sensors).decode()
         self._database.execute("INSERT OR REPLACE INTO facts VALUES ('sensors', ?)", (text,))
 
-    def set_jumps(self, jumps: Mapping[str, int]) -> None:
-        """Replace the highest published counters of jumps."""
-        text = msgspec.json.encode(jumps).decode()
-        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('jumps', ?)", (text,))
+    def set_jumps(self, jumps: int) -> None:
+        """Replace the team pose's first unused counter of jumps."""
+        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('jumps', ?)", (str(jumps),))
 
     def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""

@@ -79,8 +79,8 @@ class Journal:
     notices: tuple[str, ...]
     sensors = SensorRecord()
     """What the agent last recorded about its own sensors."""
-    jumps: Mapping[str, int]
-    """The highest counters of jumps that the agent has published."""
+    jumps = 0
+    """The team pose's first unused counter of jumps."""
     refused = ""
     """The disk error that prevents journaling. It is only set in :class:`~dgorl.protocol.journal.none.NoJournal`."""
     _run: Run
@@ -221,12 +221,12 @@ class Journal:
             self._entries.set_sensors(sensors)
         self.sensors = sensors
 
-    def set_jumps(self, jumps: Mapping[str, int]) -> None:
-        """Record the counters of jumps, if they have changed. Raises JournalError if writing fails."""
+    def set_jumps(self, jumps: int) -> None:
+        """Record the first unused counter of jumps, if it has changed. Raises JournalError if writing fails."""
         if jumps != self.jumps:
             with self._committed(self._synchronous):
                 self._entries.set_jumps(jumps)
-            self.jumps = dict(jumps)
+            self.jumps = jumps
 
     def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from random import SystemRandom
@@ -33,7 +33,6 @@ class NoJournal(Journal):
         self.epoch, self.next_sequence = SystemRandom().getrandbits(64), 0
         self.known, self.accepted, self.last, self.newest, self.notices = (), frozenset(), None, 0, ()
         self.born = None
-        self.jumps = {}
 
     def commit_own(self, *bundles: Sealed) -> None:
         """Raise the disk's JournalError, so that the robot's own bundles are not sent."""
@@ -59,8 +58,8 @@ class NoJournal(Journal):
         """Keep the record of the robot's sensors in memory only."""
         self.sensors = sensors
 
-    def set_jumps(self, jumps: Mapping[str, int]) -> None:
-        """Do nothing, because the counters cannot be recorded without a file."""
+    def set_jumps(self, jumps: int) -> None:
+        """Do nothing, because the counter cannot be recorded without a file."""
 
     def renew(self) -> None:
         """Raise the disk's JournalError, because the start of a new epoch cannot be recorded."""

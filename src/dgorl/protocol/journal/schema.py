@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Any
 from urllib.parse import quote
 
 import msgspec
@@ -116,11 +116,11 @@ def sensors_of(facts: Mapping[str, str]) -> SensorRecord:
     return SensorRecord()
 
 
-def jumps_of(facts: Mapping[str, str]) -> dict[str, int]:
-    """Return the highest published counters of jumps, which are empty if the journal has none or damaged ones."""
+def jumps_of(facts: Mapping[str, str]) -> int:
+    """Return the team pose's first unused counter of jumps, or 0 if the journal has none or a damaged one."""
     with suppress(msgspec.MsgspecError, TypeError):
-        return msgspec.json.decode(facts.get("jumps", "{}"), type=dict[str, Annotated[int, msgspec.Meta(ge=0)]])
-    return {}
+        return max(msgspec.json.decode(facts.get("jumps", "0"), type=int), 0)
+    return 0
 
 
 class JournalError(DgorlError):
