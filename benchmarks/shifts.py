@@ -49,7 +49,12 @@ class Row(NamedTuple):
     settings: Mapping[str, object]
 
 
-ROWS = (Row("Open", "open", {}), Row("Warehouse", "warehouse", {}), Row("Campus", "campus", {}))
+ROWS = (
+    Row("Open", "open", {}),
+    Row("Warehouse", "warehouse", {}),
+    Row("Warehouse, with `stays_when_off`", "warehouse", {"motion": {"stays_when_off": True}}),
+    Row("Campus", "campus", {}),
+)
 HEADER = ("Site", "Misled (s/h)", "Near peers located (%)", "After a restart (%)", "RMSE (m)", "Coverage (%)")
 
 

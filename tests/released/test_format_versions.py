@@ -1,4 +1,4 @@
-"""A stored file has a raised format version exactly if it holds something that release 0.4.0 does not know."""
+"""A stored file has a raised format version exactly if it holds something that an earlier release does not know."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ OLD = {"odometry": {"r1": "differential"}, "devices": {"r1": {"range_offset": 0.
 TAG = {"odometry": {"p1": "none"}}
 COMMANDED = {"odometry": {"default": "commanded"}}
 TOP_SPEED = {"devices": {"r1": {"maximum_speed": 3.0}}}
+STAYS = {"motion": {"stays_when_off": True}}
 
 
 def test_every_setting_that_0_4_lacks_raises_the_versions() -> None:
@@ -47,6 +48,7 @@ def test_every_setting_that_0_4_lacks_raises_the_versions() -> None:
             for each in (TAG, COMMANDED, TOP_SPEED, {"reference": "r1"})
         ),
         (TeamYaml(("r1",), {"r1": (2.0,)}, carried={"r1": ((1.0, 2.0),)}), "version: 2"),
+        (TeamYaml(("r1",), configuration=STAYS), "version: 3"),
     ],
 )
 def test_the_version_of_a_log_folder(team: TeamYaml, first_line: str, tmp_path: Path) -> None:
@@ -56,7 +58,9 @@ def test_the_version_of_a_log_folder(team: TeamYaml, first_line: str, tmp_path: 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("settings", "version"), [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4)])
+@pytest.mark.parametrize(
+    ("settings", "version"), [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4), (STAYS, 5)]
+)
 def test_the_version_of_an_mcap_file(
     settings: dict[str, Any], version: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -85,3 +89,12 @@ def test_a_journal_keeps_the_version_of_its_newest_content(tmp_path: Path) -> No
         with closing(sqlite3.connect(tmp_path / "r1.journal")) as database:
             assert database.execute("PRAGMA user_version").fetchone() == (version,)
     assert len(dgorl.localize(dgorl.open(tmp_path / "r1.journal"))) == 6
+
+
+def test_a_journal_of_robots_that_stay_when_off_has_version_5(tmp_path: Path) -> None:
+    with Bench(tmp_path, 0.0) as bench:
+        bench.start("r1", bench.team("robots: [r1, r2]\nmotion: {stays_when_off: true}"))
+        bench.run(1.0)
+    with closing(sqlite3.connect(tmp_path / "r1.journal")) as database:
+        assert database.execute("PRAGMA user_version").fetchone() == (5,)
+    assert dgorl.open(tmp_path / "r1.journal").configuration["motion"] == STAYS["motion"]

@@ -17,13 +17,13 @@ from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
 from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, valid_name
-from dgorl.protocol.releases import is_newer_than_0_4
+from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7
 from dgorl.sensing.kinds import KINDS
 
-FORMAT_VERSION = 2
+FORMAT_VERSION = 3
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
-A log gets it only if release 0.4.0 could not read it, as ``docs/reference/compatibility.md`` lists.
+A log gets the oldest version that can hold it, as ``docs/reference/compatibility.md`` lists.
 """
 
 SECTIONS = (
@@ -102,12 +102,17 @@ def read_team(path: Path) -> TeamYaml:
     return team
 
 
+def _format_version(team: TeamYaml) -> int:
+    if is_newer_than_0_7(team.configuration):
+        return 3
+    has_new_setting = "reference" in team.configuration or is_newer_than_0_4(team.configuration)
+    return 2 if has_new_setting or team.carried or team.has_positions else 1
+
+
 def team_text(team: TeamYaml) -> str:
     """Return the YAML text of a team, from which :func:`read_team` restores the same team."""
-    is_new = (
-        team.carried or team.has_positions or "reference" in team.configuration or is_newer_than_0_4(team.configuration)
-    )
-    data: dict[str, Any] = {"version": FORMAT_VERSION} if is_new else {}
+    version = _format_version(team)
+    data: dict[str, Any] = {"version": version} if version > 1 else {}
     if team.robots:
         data["robots"] = list(team.robots)
     if team.epochs:

@@ -112,7 +112,12 @@ def is_newer_than_0_4(settings: Settings) -> bool:
     types = settings.get("odometry")
     is_commanded = "commanded" in (types.values() if isinstance(types, Mapping) else (types,))
     has_key = "optimize" in settings or "starts_in_front" in (settings.get("bearings") or ())
-    return has_device or is_commanded or has_key or bool(tags_in(settings))
+    return has_device or is_commanded or has_key or bool(tags_in(settings)) or is_newer_than_0_7(settings)
+
+
+def is_newer_than_0_7(settings: Settings) -> bool:
+    """Return whether version 0.7.0 would reject nested settings, so that a file with them needs a later format."""
+    return "stays_when_off" in (settings.get("motion") or ())
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

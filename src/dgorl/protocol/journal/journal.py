@@ -26,6 +26,7 @@ from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
 from dgorl.protocol.journal.schema import (
+    GATEWAY_VERSION,
     LARGEST_BUNDLE,
     NEWEST_VERSION,
     TAGS_VERSION,
@@ -35,7 +36,7 @@ from dgorl.protocol.journal.schema import (
     SensorRecord,
     hexadecimal,
 )
-from dgorl.protocol.releases import is_newer_than_0_4
+from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -141,6 +142,8 @@ class Journal:
             journal = cls(path, mark, robot, roster, keep, limit, synchronous)
             version = TAGS_VERSION if is_newer_than_0_4(settings) else VERSION
             if not all(map(roster.is_robot, roster.robots)):
+                version = GATEWAY_VERSION
+            if is_newer_than_0_7(settings):
                 version = NEWEST_VERSION
             journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version)
             with journal._committed("full"):
