@@ -88,6 +88,8 @@ class CausalRun:
         self.calibrated = self.last
         """The newest checkpoint that had a component, and so the best calibration of the replay."""
         self.accidents: Accidents = {}
+        self.unconfirmed: dict[float, set[str]] = {}
+        """The robots that were off, or restarted and not confirmed yet, by the time of each checkpoint that has any."""
         self._accepted: list[tuple[float, _Sequences]] = []
         self._hypotheses: list[tuple[float, _Sequences]] = []
         self._faults: dict[SegmentKey, list[Fault]] = {}
@@ -109,6 +111,8 @@ class CausalRun:
         self._accepted += [(stamp, each) for each in found if len(each) > 1]
         self._linked = [frozenset(each) for each in found]
         self._note_faults(checkpoint)
+        if unconfirmed := {key.robot for track in checkpoint.tracks for key in track.unconfirmed}:
+            self.unconfirmed[stamp] = unconfirmed
         self.last, self.accidents = checkpoint, checkpoint.accidents_after(self.accidents)
         if checkpoint.components or not self.calibrated.components:
             self.calibrated = checkpoint

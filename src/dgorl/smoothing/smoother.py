@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -70,6 +70,7 @@ class Smoothed:
     live: Sequence[Tick] = field(repr=False)
     _groups: Sequence[GroupEstimates] = field(repr=False)
     _faults: Mapping[str, Sequence[Fault]] = field(repr=False)
+    _unconfirmed: Mapping[float, Set[str]] | None = field(default=None, repr=False)
 
     def __len__(self) -> int:
         return len(self.live)
@@ -85,8 +86,10 @@ class Smoothed:
     def _estimate(self, live: Estimate, update: int) -> Estimate:
         """Return a smoothed estimate. A peer that no group holds together with the ego keeps its live estimate."""
         smoothed, changes = dict[str, PeerEstimate](), dict[str, Any]()
+        withheld = self._find_unconfirmed_peers(live)
         for group in self._groups:
-            if found := dict(group.peers(live.robot, update, live.peers)):
+            held = group.peers(live.robot, update, live.peers)
+            if found := {name: peer for name, peer in held if name not in withheld}:
                 smoothed |= found
                 changes["_graph"] = partial(group.graph, live.robot, live.stamp, found)
                 changes["twist"], changes["stalled"] = group.motion_of(live.robot, update)
@@ -95,6 +98,11 @@ class Smoothed:
         stamp = max(checkpoint_due(live.stamp), self.live[0].stamp)
         calibration = self.calibration and replace(self.calibration, stamp=stamp)
         return replace(live, peers=peers, calibration=calibration, maneuvers={}, **changes)
+
+    def _find_unconfirmed_peers(self, live: Estimate) -> Set[str]:
+        """Return the peers whose pose rests only on the assumption that a robot has stayed while it was off."""
+        robots = (self._unconfirmed or {}).get(checkpoint_due(live.stamp), frozenset())
+        return live.peers.keys() if live.robot in robots else robots
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:
         """Return a peer's live estimate, as inconsistent if it was located during a fault that was found only later."""
@@ -179,7 +187,9 @@ class Smoother:
         trajectories, beacons, frame = _in_common_frame(groups[0], has_world=has_world[0]) if groups else ({}, {}, None)
         reckoned = {robot: _dead_reckon(view.trajectories[robot], rows) for robot, rows in trajectories.items()}
         scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in view.tables}
-        return Smoothed(trajectories, reckoned, beacons, frame, self._calibration(batch), scatter, live, groups, faults)
+        calibration = self._calibration(batch)
+        unconfirmed = self._causal.unconfirmed
+        return Smoothed(trajectories, reckoned, beacons, frame, calibration, scatter, live, groups, faults, unconfirmed)
 
     def _accept_all(self) -> MeasurementView:
         """Return the measurements of the whole log, including those that reached a live robot too late."""

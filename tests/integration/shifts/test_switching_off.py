@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Odometry, ReasonCode, Status, YawRate
+from dgorl import Odometry, ReasonCode, Status, YawRate, smooth
 from dgorl.measurements import known_at
 from tests.support.driven import LOCATED, delayed_estimates, estimates_of, is_accurate, localizers
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest
@@ -55,6 +55,17 @@ def test_a_gap_ends_the_segment_if_either_end_is_in_motion_or_a_move_is_reported
         team.add(replace(m, epoch=epoch) if isinstance(m, Odometry) and m.robot == "r3" and m.end > OFF else m)
     team.receive(110.0)
     assert [each.key.begin for each in team.history.trajectories["r3"].segments] == [0.0, span[1]]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("displacement", [(0.0, 0.0, 0.0), (2.5, 0.0, 0.0), (0.0, 2.5, 0.0)])
+def test_smoothing_does_not_locate_a_robot_before_ranges_have_confirmed_it(displacement):
+    log = docked_log(moved={"r3": (50.0, displacement)})
+    smoothed = {tick.stamp: tick.estimates for tick in smooth(log, {"period": 2.5, **STAYS}, initial="known")}
+    assert smoothed[70.0]["r1"]["r3"].status not in LOCATED
+    assert smoothed[70.0]["r3"]["r1"].status not in LOCATED
+    assert (smoothed[95.0]["r1"]["r3"].status in LOCATED) == (not any(displacement))
+    assert smoothed[135.0]["r1"]["r3"].status in LOCATED
 
 
 def test_the_return_of_the_reference_is_a_jump_of_the_team_frame():

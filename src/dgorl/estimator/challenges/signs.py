@@ -42,8 +42,7 @@ def update_trust(checkpoint: Checkpoint, track: Track, given: Set[SegmentKey], s
 
 def find_stranded(track: Track, trust: Mapping[SegmentKey, Trust], step: Step) -> set[SegmentKey]:
     """Return the restarted robots that drive, but whose place is still unconfirmed after their second challenge."""
-    unconfirmed = (track.members[k] for k in track.core.start().unconfirmed())
-    overdue = (key for key in unconfirmed if trust[key].passed_s > CHECKPOINT_INTERVAL)
+    overdue = (key for key in track.unconfirmed if trust[key].passed_s > CHECKPOINT_INTERVAL)
     return {key for key in overdue if not is_stationary(step.segments[key], step.now - CHECKPOINT_INTERVAL, step.now)}
 
 

@@ -165,6 +165,11 @@ class Track:
         paths = {key: path for key, path in part.paths.items() if key in members}
         return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
 
+    @property
+    def unconfirmed(self) -> set[SegmentKey]:
+        """The robots that are switched off, or whose pose no ranges have confirmed since their restart."""
+        return {self.members[k] for k in self.core.start().unconfirmed()}
+
     def coast(self) -> Track:
         """Return the track that continues from here by odometry alone."""
         return replace(self.without_past(), core=self.core.start().coast(), left_out=LeftOut(), misfit=(0.0, 0.0))
