@@ -14,6 +14,7 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
+from dgorl.io.input_files import read_input
 from dgorl.io.size_limits import CANDIDATES, TAGS
 from dgorl.io.text import (
     MAX_COORDINATE_M,
@@ -601,7 +602,7 @@ def _changed(settings: Any, prefix: str = "") -> Iterator[str]:
 def load(path: str | Path) -> Mapping[str, Any]:
     """Return the settings in a YAML file as nested data. Raises ConfigurationError with the file and line."""
     try:
-        data, _ = plain_yaml(Path(path).read_text(encoding="utf-8"))
+        data, _ = plain_yaml(read_input(Path(path)).decode("utf-8"))
     except (OSError, UnicodeDecodeError) as error:
         raise ConfigurationError(f"{path}: cannot be read: {getattr(error, 'strerror', 'not UTF-8 text')}") from error
     except PlainYamlError as error:

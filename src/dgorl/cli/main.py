@@ -11,6 +11,7 @@ from io import TextIOWrapper
 import dgorl
 from dgorl.cli.signals import exit_code_after, interruptible
 from dgorl.errors import DgorlError
+from dgorl.io.input_files import remembering_pipes
 from dgorl.io.text import nearest, printable
 
 GROUPS = {
@@ -55,7 +56,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if isinstance(stream, TextIOWrapper):
             stream.reconfigure(errors="replace")
     try:
-        with interruptible():
+        with interruptible(), remembering_pipes():
             code = _dispatch(list(sys.argv[1:] if arguments is None else arguments))
             sys.stdout.flush()
         return code

@@ -17,6 +17,7 @@ from typing import Any, Literal
 
 from dgorl.configuration import Configuration, has_surveyed_beacons, merge, overlay, roles_of, supplied_settings
 from dgorl.errors import ConfigurationError, MeasurementError
+from dgorl.io.input_files import read_input
 from dgorl.io.text import as_dict, coerced, nearest
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
@@ -130,7 +131,7 @@ class _Reader:
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
-            data = path.read_bytes()
+            data = read_input(path)
             text = data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
         except (OSError, UnicodeDecodeError) as error:
             what = getattr(error, "strerror", None) or "not UTF-8 text"

@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.errors import LogError, MeasurementError
+from dgorl.io.input_files import open_input
 from dgorl.io.size_limits import LINE_BYTES
 from dgorl.io.text import quoted
 from dgorl.se2 import Array
@@ -78,7 +79,7 @@ def lines_of(path: Path) -> Generator[str, None, None]:
 def line_blocks(path: Path) -> Generator[list[str], None, None]:
     """Yield the lines of :func:`lines_of` in lists, which is faster than one by one."""
     try:
-        with path.open("rb") as file:
+        with open_input(path) as file:
             encoding = _encoding_of(path, file.peek(32))
             errors = "dgorl-windows-1252" if encoding == "utf-8-sig" else "replace"
             with io.TextIOWrapper(file, encoding, errors) as text:
