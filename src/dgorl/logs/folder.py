@@ -23,7 +23,7 @@ from dgorl.logs.columns import Column, Layout
 from dgorl.logs.folder_files import TableFile, find_files, name_parts
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
-from dgorl.logs.odometry import odometry_steps, read_odometry_table
+from dgorl.logs.odometry import merge_parts, odometry_steps, read_odometry_table
 from dgorl.logs.own_tables import find_own_tables
 from dgorl.logs.radio_names import find_radio_names
 from dgorl.logs.stamps import LogStamps, Span, active_spans, check_within, odometry_span
@@ -114,7 +114,7 @@ class _FolderReader:
             anchors = "if team.yaml or --config gives the anchors' positions under `beacons`"
             raise LogError(self._path / "odometry.csv", None, f"{what}; tags among anchors need none, {anchors}")
         row_counts = Counter[str]()
-        parts: dict[str, list[tuple[Path, Sequence[Movement]]]] = {}
+        tables: dict[str, list[Table]] = {}
         for file, written in self._odometry_tables():
             table = self._timebase.convert_odometry(written)
             self._stamps.add_table(table, "odometry")
@@ -124,10 +124,14 @@ class _FolderReader:
             for robot, rows in table.groups("robot").items():
                 row_counts[robot] += len(rows)
                 self._px4_tables["heights"] += [px4.heights_in(rows)] if px4.is_converted(rows) and "z" in rows else []
+                tables.setdefault(robot, []).append(rows)
+        parts: dict[str, list[tuple[Table, Sequence[Movement]]]] = {}
+        for robot, own_tables in tables.items():
+            for rows in merge_parts(own_tables):
                 if steps := odometry_steps(robot, rows, self._report):
-                    parts.setdefault(robot, []).append((file.path, steps))
+                    parts.setdefault(robot, []).append((rows, steps))
                 elif len(rows) == 1:
-                    place = f"{file.path.name}:{rows.lines[0]}"
+                    place = f"{rows.path.name}:{rows.lines[0]}"
                     self._report.note(f"{place}: one row of {robot} alone gives no odometry. Check the robot's name.")
         odometry = {robot: steps for robot, own in parts.items() if (steps := self._with_epochs(robot, own))}
         if not odometry and (self._needs_odometry or row_counts):
@@ -208,7 +212,7 @@ class _FolderReader:
             settings = {**self._team.configuration, "odometry": dict.fromkeys(self._tags, "none")}
             self._team = replace(self._team, configuration=settings)
 
-    def _with_epochs(self, robot: str, parts: list[tuple[Path, Sequence[Movement]]]) -> Sequence[Movement]:
+    def _with_epochs(self, robot: str, parts: list[tuple[Table, Sequence[Movement]]]) -> Sequence[Movement]:
         """Return a robot's odometry steps from all its files, each with its epoch number.
 
         A new epoch begins whenever team.yaml says that the robot was kidnapped. A step that spans such a time is left
@@ -217,8 +221,8 @@ class _FolderReader:
         parts.sort(key=lambda part: part[1][0].start)
         for (earlier, before), (later, after) in pairwise(parts):
             if after[0].start < before[-1].end - rounding(after[0].start):
-                what = f"{earlier.relative_to(self._path)} has odometry of {robot} for the same time"
-                raise LogError(later, None, f"{what}; keep only one of the two files in the log folder")
+                what = f"{earlier.row(-1).path.relative_to(self._path)} has odometry of {robot} for the same time"
+                raise LogError(later.path, None, f"{what}; keep only one of the two files in the log folder")
         steps = parts[0][1] if len(parts) == 1 else [step for _, own in parts for step in own]
         if robot not in self._team.epochs:
             return steps

@@ -72,6 +72,32 @@ def _shows_motion(table: Table) -> bool:
     return any(column.any() if "x" not in table else len(np.unique(column)) > 1 for column in values)
 
 
+def merge_parts(parts: Sequence[Table]) -> list[Table]:
+    """Merge those of one robot's tables that continue each other, so that the motion between two files is kept."""
+    groups: list[list[Table]] = []
+    for part in sorted(parts, key=lambda part: part.numbers["t" if "t" in part else "start"].min()):
+        if groups and _is_continued(groups[-1][-1], part):
+            groups[-1].append(part)
+        else:
+            groups.append([part])
+    return [Table.concatenate(group) for group in groups]
+
+
+def _is_continued(before: Table, after: Table) -> bool:
+    """Return whether a table follows another in time, with the same columns and in the same odometry frame."""
+    one, other = ((part.layout, {*part.numbers, *part.texts}, part.units) for part in (before, after))
+    if "t" not in before or one != other:
+        return False
+    last, first = before.numbers["t"].argmax(), after.numbers["t"].argmin()
+    pause = float(after.numbers["t"][first] - before.numbers["t"][last])
+    if pause <= 0 or "x" not in before:
+        return pause > 0
+    # Poses that begin after a pause or at the origin may have a frame of their own.
+    period = float(np.median(np.diff(np.sort(before.numbers["t"])))) if len(before) > 1 else 0.0
+    end, start = ((part.numbers["x"][row], part.numbers["y"][row]) for part, row in ((before, last), (after, first)))
+    return pause <= max(MAX_TWIST_HOLD_S, 2 * period) and (any(start) or not any(end))
+
+
 def odometry_steps(robot: str, table: Table, report: ReadReport) -> Sequence[Movement]:
     """Return one robot's odometry from its rows, which have timestamps in seconds and may come in any order.
 
@@ -186,7 +212,8 @@ def steps_from_samples(robot: str, table: Table, report: ReadReport) -> Sequence
     has_both = any(sample.pose for sample in samples) and any(sample.twist for sample in samples)
 
     def leave_out(index: int, reason: str, count: int) -> None:
-        report.leave_out(reason, table.path, int(table.lines[index]), count)
+        row = table.row(index)
+        report.leave_out(reason, row.path, row.line, count)
 
     source = Source(robot, form, not has_both)
     converted = table.row(0).make(convert_recording, source, stamps.tolist(), samples.__iter__, leave_out)

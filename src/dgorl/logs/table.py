@@ -109,6 +109,7 @@ class Table:
     ``numbers`` are in SI units, with NaN for a missing value. Time columns are the exception: they are as written, and
     ``units`` gives the size of the unit of each column for which the file declares one. ``texts`` holds columns of
     strings, which are empty for a missing value. Optional columns that the file lacks are absent from both mappings.
+    If the rows come from several files, ``paths`` holds the file of each row, and ``path`` is the first of them.
     """
 
     path: Path
@@ -118,6 +119,21 @@ class Table:
     texts: Mapping[str, Texts]
     units: Mapping[str, float]
     dates: frozenset[DateKind] = frozenset()
+    paths: Texts | None = None
+
+    @staticmethod
+    def concatenate(parts: Sequence[Table]) -> Table:
+        """Return the rows of several files with the same columns and units as one table."""
+        first = parts[0]
+        if len(parts) == 1:
+            return first
+        return replace(
+            first,
+            lines=np.concatenate([part.lines for part in parts]),
+            numbers={name: np.concatenate([part.numbers[name] for part in parts]) for name in first.numbers},
+            texts={name: Texts.concatenate([part.texts[name] for part in parts]) for name in first.texts},
+            paths=Texts.concatenate([Texts([str(part.path)], np.zeros(len(part), np.intp)) for part in parts]),
+        )
 
     def __len__(self) -> int:
         return len(self.lines)
@@ -127,7 +143,8 @@ class Table:
 
     def row(self, index: int) -> Row:
         """Return the location of a row, for error messages."""
-        return Row(self.path, int(self.lines[index]), (), [])
+        path = self.path if self.paths is None else Path(self.paths[index])
+        return Row(path, int(self.lines[index]), (), [])
 
     def values(self, name: str) -> list[Any]:
         """Return a column as a list, with None for each missing value or if the column is absent."""
@@ -141,7 +158,8 @@ class Table:
         """Return the rows that an array of indices or a mask selects."""
         numbers = {name: values[rows] for name, values in self.numbers.items()}
         texts = {name: values.take(rows) for name, values in self.texts.items()}
-        return replace(self, lines=self.lines[rows], numbers=numbers, texts=texts)
+        paths = None if self.paths is None else self.paths.take(rows)
+        return replace(self, lines=self.lines[rows], numbers=numbers, texts=texts, paths=paths)
 
     def sorted_by(self, name: str) -> Table:
         """Return the rows in the order of a numeric column. Equal rows keep their order."""
@@ -152,7 +170,11 @@ class Table:
         """Return the table without the masked rows, and count them in the report."""
         if not mask.any():
             return self
-        report.leave_out(reason, self.path, int(self.lines[mask].min()), int(mask.sum()))
+        masks = {self.path: mask}
+        if self.paths is not None:
+            masks = {Path(name): mask & self.paths.is_equal(name) for name in self.paths.take(mask).first_rows()}
+        for path, own in masks.items():
+            report.leave_out(reason, path, int(self.lines[own].min()), int(own.sum()))
         return self.take(~mask)
 
     def complete(self, names: Iterable[str], report: ReadReport) -> Table:
