@@ -43,6 +43,7 @@ _COARSE_S, _COARSE_DRIFT = 2.0, 3.0
 """Timestamps are rounded if they move in such steps, and the values change this many times as much within a step as
 from its last row to the next. Finer rounding only adds noise, which the doctor reports."""
 _SPLIT = "correct the timestamps from this line on, or split the log there"
+_SORT = "sort the rows by time only if every timestamp is right and the rows were just written out of order"
 
 
 class _Stream(NamedTuple):
@@ -161,14 +162,13 @@ def _judge_step(
     last, first = float(before.stamps[-1]), float(after.stamps[0])
     spacings = np.diff(np.unique(before.stamps))
     period = float(np.median(spacings)) if len(spacings) else 0.0
-    what = (
-        f"time runs backwards for {after.name}: {first * ticks_per_second:.15g} follows {last * ticks_per_second:.15g}"
-    )
+    new, old = (round(stamp * ticks_per_second, 6) for stamp in (first, last))
+    what = f"time runs backwards for {after.name}: {new:.15g} follows {old:.15g}"
     bits = round(log2((last - first) * ticks_per_second))
     if bits in _COUNTER_BITS and 0 <= first + 2**bits / ticks_per_second - last <= _LEAST_ROWS * period:
         remedy = f"add {2**bits} to the timestamps from this line on, and again after each further wrap"
         return after.error(f"{what}, because a counter of {bits} bits wraps; {remedy}")
-    remedy = f"if the clock was set or the logger restarted, {_SPLIT}; otherwise sort the rows by time"
+    remedy = f"if the clock was set or the logger restarted, {_SPLIT}; {_SORT}"
     if shared := _find_overlap(before, after):
         stamps = np.concatenate([part.stamps for part in shared])
         spacing = np.median(np.diff(np.unique(stream.stamps)))

@@ -222,7 +222,9 @@ class _FolderReader:
         for (earlier, before), (later, after) in pairwise(parts):
             if after[0].start < before[-1].end - rounding(after[0].start):
                 what = f"{earlier.row(-1).path.relative_to(self._path)} has odometry of {robot} for the same time"
-                raise LogError(later.path, None, f"{what}; keep only one of the two files in the log folder")
+                restart = "if the clock restarted, correct the timestamps, or put the two files into separate logs"
+                copy = "if both record the same drive, keep only one of the two files in the log folder"
+                raise LogError(later.path, None, f"{what}; {restart}; {copy}")
         steps = parts[0][1] if len(parts) == 1 else [step for _, own in parts for step in own]
         if robot not in self._team.epochs:
             return steps

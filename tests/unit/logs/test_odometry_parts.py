@@ -39,3 +39,14 @@ def test_a_bad_row_is_reported_in_its_own_file(tmp_path):
     assert "odometry_r1_2.csv:2" in reason
     with pytest.raises(LogError, match=r"odometry_r1_2\.csv:2"):
         read(tmp_path, "v,omega", twists(0, 10), ["5,1e200,0", *twists(11, 20)])
+
+
+def test_overlapping_parts_may_come_from_a_restarted_clock(tmp_path):
+    with pytest.raises(LogError, match=r"r1_3\.csv: odometry_r1_2\.csv has .* if the clock restarted.* keep only one"):
+        read(tmp_path, "v,omega", twists(0, 10), twists(10, 20), twists(12, 30))
+
+
+def test_a_restart_is_reported_without_rounding_noise(tmp_path):
+    restarted = [f"{60 + k / 2 - 59.9},0.5,0" for k in range(40)]
+    with pytest.raises(LogError, match=r" 0\.1 follows 59\.5, .* only if every timestamp is right"):
+        read(tmp_path, "v,omega", twists(0, 120) + restarted)
