@@ -8,12 +8,13 @@ from itertools import pairwise
 
 import numpy as np
 
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration, Motion, merge
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.connectivity import check_connectivity
 from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
 from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
+from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
@@ -22,6 +23,7 @@ from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.stalls import check_stalls
 from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.io.text import counted
 from dgorl.logs.account import KIDNAPPED, account_of
@@ -89,7 +91,8 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     yield from _account(log)
     for robot, steps in odometry.items():
         if steps:
-            yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses)
+            motion = motion_settings(configuration, robot)
+            yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses, motion)
         elif robot not in configuration.tags:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
     is_shared = configuration.clock == "shared"
@@ -137,23 +140,23 @@ def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Fin
     return problem(AREA, f"{robot}: there is no odometry, so it cannot be located", advice)
 
 
-def _odometry(robot: str, steps: Sequence[Movement], row_count: int, pauses: Sequence[Span]) -> Iterator[Finding]:
+def _odometry(
+    robot: str, steps: Sequence[Movement], row_count: int, pauses: Sequence[Span], motion: Motion
+) -> Iterator[Finding]:
     """Describe a robot's odometry and report its gaps, except for pauses of the recording and declared moves."""
-    gaps: list[tuple[float, float]] = []
+    gaps: list[Gap] = []
     end, paused = steps[0].end, 0.0
-    for before, step in pairwise(steps):
+    resumed = 0
+    for index, (before, step) in enumerate(pairwise(steps), 1):
         if (length := step.start - end) > MAX_ODOMETRY_GAP_S:
             in_pause = sum(max(min(step.start, b) - max(end, a), 0.0) for a, b in pauses)
             paused += in_pause
             if in_pause < length / 2 and step.epoch == before.epoch:
-                gaps.append((length, end))
+                gaps.append(Gap(length, end, is_at_rest(steps[resumed:index], step, motion)))
+            resumed = index
         end = max(end, step.end)
     yield ok(AREA, f"{robot}: {row_count} rows of odometry at {row_count / (end - steps[0].start - paused):.1f} Hz")
-    if gaps:
-        length, start = max(gaps)
-        what = f"{robot}: the odometry has {counted(len(gaps), 'gap')} of more than {MAX_ODOMETRY_GAP_S:g} s"
-        longest = f"the longest lasts {length:.1f} s from t = {start:.12g} s"
-        yield warning(AREA, f"{what}; {longest}", "the robot has to be relocalized after each gap")
+    yield from describe_gaps(robot, gaps, motion)
 
 
 def _initial_poses_and_truth(log: Log) -> Iterator[Finding]:

@@ -315,3 +315,16 @@ def test_odometry_that_ends_is_the_only_complaint() -> None:
     findings = check_log(with_mistakes(wired_team(), ends))
     assert texts(findings, Level.PROBLEM) == []
     assert texts(findings, Level.WARNING) == ["r2: its odometry ends at t = 25 s, 35 s before its measurements"]
+
+
+@pytest.mark.parametrize("stays", [False, True])
+@pytest.mark.parametrize("speeds", [(0.0, 0.0), (0.2, 0.0), (0.0, 0.2)])
+def test_only_a_gap_at_rest_is_covered_by_stays_when_off(stays: bool, speeds: tuple[float, float]) -> None:
+    own = [replace(m, v=speeds[m.start > 5]) for m in odometry("r1") if not 5 <= m.start < 12]
+    measurements = sorted([*own, *odometry("r2"), *odometry("r3"), *RSSI], key=known_at)
+    findings = check_log(log(*measurements, configuration={"motion": {"stays_when_off": stays}}))
+    (gap,) = (finding for finding in findings if "1 gap" in finding.what)
+    is_kept = stays and not any(speeds)
+    assert gap.level is (Level.NOTE if is_kept else Level.WARNING)
+    assert ("relocalized" in gap.advice) != is_kept
+    assert ("stays_when_off: true" in gap.advice) == (not stays and not any(speeds))
