@@ -7,7 +7,7 @@ fields are what ``dgorl config`` prints.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import KW_ONLY, InitVar, dataclass, field
 from pathlib import Path
 from types import MappingProxyType
@@ -628,8 +628,25 @@ def typed(kind: type, settings: Mapping[str, Any], prefix: str = "") -> dict[str
     hints = {setting.name: hints_of(kind)[setting.name] for setting in dataclasses.fields(kind)}
     for key in settings:
         if key not in hints:
-            raise ConfigurationError(f"unknown setting `{brief(f'{prefix}{key}')}`{nearest(str(key), hints)}")
+            is_setting = kind is Configuration or kind in _sections().values()
+            hint = suggest_setting(str(key), hints) if is_setting else nearest(str(key), hints)
+            raise ConfigurationError(f"unknown setting `{brief(f'{prefix}{key}')}`{hint}")
     return {key: _convert(value, hints[key], f"{prefix}{key}") for key, value in settings.items()}
+
+
+def suggest_setting(key: str, known: Collection[str]) -> str:
+    """Return a hint for a key that is not among the ``known`` ones: the sections that have it, or a similar key."""
+    similar = nearest(key, known)
+    section, _, name = key.rpartition(".")
+    owners = [f"`{owner}`" for owner, kind in _sections().items() if name in hints_of(kind) and section in ("", owner)]
+    if not owners:
+        return similar
+    hint = f"`{name}` belongs under {' or '.join(owners)}"
+    return f"{similar} Otherwise, {hint}" if similar and not section else f"; {hint}"
+
+
+def _sections() -> dict[str, Any]:
+    return {name: kind for name, kind in hints_of(Configuration).items() if dataclasses.is_dataclass(kind)}
 
 
 def _convert(value: Any, hint: Any, name: str) -> Any:

@@ -15,7 +15,15 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.configuration import Configuration, has_surveyed_beacons, merge, overlay, roles_of, supplied_settings
+from dgorl.configuration import (
+    Configuration,
+    has_surveyed_beacons,
+    merge,
+    overlay,
+    roles_of,
+    suggest_setting,
+    supplied_settings,
+)
 from dgorl.errors import ConfigurationError, MeasurementError
 from dgorl.io.input_files import read_input
 from dgorl.io.text import as_dict, coerced, nearest
@@ -152,7 +160,7 @@ class _Reader:
     def team_file(self) -> TeamFile:
         for key in self.data:
             if key not in KEYS:
-                raise self.error(str(key), f"unknown key `{key}`{nearest(str(key), KEYS)}")
+                raise self.error(str(key), f"unknown key `{key}`{suggest_setting(str(key), KEYS)}")
         team = self.data.get("team")
         if not isinstance(team, str) or not team or len(team) > LONGEST_NAME or "/" in team or set(team) & set("*$#?"):
             raise self.error("team", f"`team` must name the team, without / * $ # ?, got {team!r}")

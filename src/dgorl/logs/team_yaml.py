@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import Configuration, merge, tags_in
+from dgorl.configuration import Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
@@ -156,7 +156,7 @@ class _Reader:
         self._check_version()
         for key in self._data:
             if key not in KEYS:
-                raise self._error(key, f"unknown key {quoted(key)}{nearest(key, KEYS) or self._key_list()}")
+                raise self._error(key, f"unknown key {quoted(key)}{suggest_setting(key, KEYS) or self._key_list()}")
         robots = self._robots()
         configuration = self._configuration(robots)
         epochs = {name: self._times(name, value) for name, value in self._by_robot("epochs").items()}
