@@ -305,7 +305,11 @@ class Maneuvers:
 @restorable
 @dataclass(frozen=True)
 class Configuration:
-    """All settings of the estimator."""
+    """All settings of the estimator.
+
+    ``priors``, ``motion``, ``radio``, ``ranging``, ``bearings``, ``status``, ``limits`` and ``maneuvers`` are sections.
+    Each accepts a dictionary, as in ``Configuration(ranging={"sigma": 0.2})``. ``dgorl config`` lists their settings.
+    """
 
     window: float | Literal["all"] = 30.0
     """Greatest length of the factor graph's sliding window in seconds, as a multiple of 5, or all."""

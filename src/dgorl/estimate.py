@@ -118,7 +118,10 @@ def _equal(one: object, other: object) -> bool:
 
 @dataclass(frozen=True)
 class PeerHypothesis:
-    """One possible pose (x, y, theta) of an ambiguous peer, with its probability and covariances as in PeerEstimate."""
+    """One possible pose (x, y, theta) of an ambiguous peer, with its probability.
+
+    ``covariance`` and ``tangent_covariance`` (3, 3) are as in PeerEstimate.
+    """
 
     probability: float
     pose: Array
@@ -230,7 +233,8 @@ NO_DATA_ESTIMATE = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, NO_DATA, 
 class Edge:
     """A measurement between two robots, with its residual in standard deviations and its robust weight from 0 to 1.
 
-    ``error`` is the reported minus the expected value, in the sensor's unit.
+    ``a`` and ``b`` name the robots, and ``kind`` is the sensor, such as ``range``, ``rssi`` or ``bearing``.
+    ``stamp`` is the timestamp in seconds. ``error`` is the reported minus the expected value, in the sensor's unit.
     """
 
     a: str
@@ -303,6 +307,9 @@ class TeamFormation:
 class LearnedParameter:
     """One sensor parameter that was estimated online, with its standard deviation.
 
+    ``name`` identifies it, such as ``range_bias`` or ``speed_scale``. ``value`` is the estimate and ``sigma`` is its
+    standard deviation, both in the parameter's unit.
+
     ``robots`` are the robots that it belongs to, and is empty for a parameter of the team. ``released`` says whether
     the measurements have at least halved its prior standard deviation.
     """
@@ -358,7 +365,7 @@ class ClockState:
 
 
 class Maneuver(NamedTuple):
-    """A motion that helps the team to localize itself: a forward speed in m/s and a turn rate in rad/s.
+    """A motion that helps the team to localize itself: a forward speed ``v`` in m/s and a turn rate ``omega`` in rad/s.
 
     It is valid for ``duration`` seconds from the time of its estimate, or until a newer estimate replaces it.
     """
@@ -378,9 +385,9 @@ class Blocked(Maneuver):
 class TeamPose:
     """A robot's own pose (x, y, theta) in the team frame, which all robots share.
 
-    ``frame`` is ``world``, or ``ROBOT/odom`` for the odometry frame of the reference robot. The covariances (3, 3) are
-    as in PeerEstimate, with ``covariance`` in the axes of the team frame. ``jumps`` changes whenever the frame restarts
-    or this robot is relocalized in it.
+    ``frame`` is ``world``, or ``ROBOT/odom`` for the odometry frame of the reference robot. ``covariance`` and
+    ``tangent_covariance`` (3, 3) are as in PeerEstimate, with the former in the axes of the team frame. ``jumps``
+    changes whenever the frame restarts or this robot is relocalized in it.
     """
 
     frame: str

@@ -165,10 +165,10 @@ class Displacement:
 
 @dataclass(frozen=True, slots=True)
 class YawRate:
-    """A gyro sample of ``robot``: its turn rate about the vertical axis in rad/s, positive counterclockwise.
+    """A gyro sample of ``robot``: its ``yaw_rate`` about the vertical axis in rad/s, positive counterclockwise.
 
     The value holds until the next sample. It may contain the gyro's bias, which is estimated while the robot is
-    stationary.
+    stationary. ``stamp`` is the timestamp in seconds.
     """
 
     robot: str
@@ -182,7 +182,10 @@ class YawRate:
 
 @dataclass(frozen=True, slots=True)
 class Rssi:
-    """The strength in dBm with which ``receiver`` received a signal from ``transmitter``."""
+    """The strength ``dbm``, in dBm, with which ``receiver`` received a signal from ``transmitter``.
+
+    ``stamp`` is the timestamp in seconds.
+    """
 
     transmitter: str
     receiver: str
@@ -202,7 +205,7 @@ class Range:
     ``sigma`` is its standard deviation, or None for the configured one. If both robots report the same two-way
     ``exchange`` number within 5 s, the range counts once. ``from_antenna`` and ``to_antenna`` name the antennas of
     robots that have several. ``nlos_probability`` is the radio's own estimate, from 0 to 1, that the direct path was
-    blocked.
+    blocked. ``stamp`` is the timestamp in seconds.
     """
 
     robot: str
@@ -238,6 +241,8 @@ class Bearing:
 
     The bearing of a tag is taken from the observer's antenna. If there are several, it is that of the range with the
     same timestamp. All other bearings are taken from the origin of the body frame.
+
+    ``stamp`` is the timestamp in seconds. ``sigma`` is the standard deviation, or None for the configured one.
     """
 
     observer: str
@@ -254,7 +259,7 @@ class Bearing:
 
 @dataclass(frozen=True, slots=True)
 class Height:
-    """The height ``z`` of ``robot`` above the ground plane, in meters.
+    """The height ``z`` of ``robot`` above the ground plane in meters, at the time ``stamp`` in seconds.
 
     ``sigma`` defaults to 0.1 m. A robot that never reports a height is on the ground. All robots need the same zero
     point, because a wrong one gives wrong positions with small covariances.
@@ -274,6 +279,8 @@ class Height:
 @dataclass(frozen=True, slots=True)
 class RelativePose:
     """The pose of ``robot`` in the frame of ``reference``: a measurement, or a known pose if ``prior`` is true.
+
+    ``x`` and ``y`` are in meters, ``theta`` is in radians, and ``stamp`` is in seconds.
 
     ``covariance`` is the upper triangle (xx, xy, xt, yy, yt, tt) for a right perturbation of the pose. A prior relative
     to ``WORLD`` is a known initial pose. It applies to the odometry that covers ``stamp``, or that begins up to 10 s

@@ -51,7 +51,7 @@ AFTER_ODOMETRY_S = 60.0
 class Tick:
     """The result of one update: each ego robot's estimate at the time ``stamp``, in seconds.
 
-    ``cpu_s`` gives the CPU seconds that the update took for each ego robot.
+    ``estimates`` maps each ego robot's name to its estimate, and ``cpu_s`` to the CPU seconds that its update took.
     """
 
     stamp: float

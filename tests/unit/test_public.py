@@ -9,7 +9,7 @@ import pydoc
 import subprocess
 import sys
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import fields, is_dataclass, replace
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -247,3 +247,10 @@ def test_type_errors_name_the_expected_argument(log: dgorl.Log, ticks: list[dgor
 def test_help_explains_the_fields() -> None:
     assert "Standard deviation of the offset of bearings" in pydoc.render_doc(dgorl.Priors)
     assert "Counts the discontinuities" in pydoc.render_doc(dgorl.PeerEstimate)
+
+
+def test_the_docstring_of_a_public_class_mentions_every_field() -> None:
+    for name in dgorl.__all__:
+        kind = getattr(dgorl, name)
+        names = [each.name for each in fields(kind)] if is_dataclass(kind) else getattr(kind, "_fields", ())
+        assert not [each for each in names if not each.startswith("_") and each not in kind.__doc__], name
