@@ -89,7 +89,10 @@ def try_repairs(
     if does_fit and (is_proved or not search.mistakes) and (offset := search.find_suspected_offset()):
         error = f"{abs(offset):g} m too {'long' if offset > 0 else 'short'}"
         what = f"it is possible that all ranges are about {error}, which would misplace every peer"
-        advice = "compare one range with a tape measure; then calibrate the antenna delay, or set `ranging.offset`"
+        change = search.change + Change(range_offsets=((None, -offset),))
+        value = settings_for(change, streams.configuration, tuple(streams.wheels))["ranging"]["offset"]
+        setting = f"set `ranging.offset`, which is added to every range, to about {value:+g} m"
+        advice = f"compare one range with a tape measure; then calibrate the antenna delay, or {setting}"
         remarks.append(warning(AREA, what, advice))
     starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
     if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
