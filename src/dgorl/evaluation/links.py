@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from dgorl.estimate import Edge, LinkState
-from dgorl.evaluation.sensors import plural_name
+from dgorl.evaluation.sensors import OBSTRUCTED_SHARE, plural_name
 from dgorl.measurements import Measurement, Scalar
 from dgorl.sensing.kinds import BY_NAME, kind_of
 
@@ -21,6 +21,9 @@ REPORTED_OUTLIER_FRACTION = 0.15
 
 MIN_MEASUREMENTS = 20
 """A link with fewer measurements than this is not reported."""
+
+HARMFUL_BLOCKED_SHARE = 1 / 3
+"""From this share of blocked ranges on, errors can reach meters and the ellipses are too small."""
 
 FROM_MAD = 1.4826
 """The standard deviation of a Gaussian, divided by its median absolute deviation."""
@@ -98,6 +101,28 @@ def describe_outlier_links(rows: Iterable[Mapping[str, Any]]) -> list[str]:
             sentence += f": {abs(row['unfit_error']):.1f} {unit} too {more if row['unfit_error'] > 0 else less}"
         found.append(sentence)
     return found
+
+
+def blocked_share(rows: Iterable[Mapping[str, Any]]) -> float:
+    """Return the share of NLOS ranges, given the rows of :func:`links`, or 0 if there are too few ranges."""
+    ranges = [row for row in rows if row["kind"] == "range"]
+    blocked, used = (sum(row.get(column, 0) for row in ranges) for column in ("nlos", "readings"))
+    return float(blocked / (blocked + used)) if blocked + used >= MIN_MEASUREMENTS else 0.0
+
+
+def describe_blocked_ranges(share: float) -> list[tuple[str, str]]:
+    """Return an observation and advice if a notable share of the ranges was recognized as blocked.
+
+    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too.
+    """
+    if share <= OBSTRUCTED_SHARE:
+        return []
+    what = f"{100 * share:.0f} % of the ranges look blocked (NLOS)"
+    risk = "errors can reach meters and the ellipses can be too small"
+    if share < HARMFUL_BLOCKED_SHARE:
+        what += ", and the true share can be several times as high"
+        risk = f"if a third are blocked, {risk}"
+    return [(what, f"{risk}; give the radios line of sight")]
 
 
 def describe_left_out(rows: Sequence[Mapping[str, Any]]) -> list[str]:

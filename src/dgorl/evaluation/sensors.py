@@ -194,5 +194,6 @@ def describe_odometry(types: Mapping[str, str]) -> list[str]:
     for grade in ("poor", "very_poor"):
         if robots := sorted(robot for robot, name in types.items() if name == grade):
             names = f"all {len(robots)} robots" if len(robots) == len(types) > 2 else ", ".join(robots)
-            sentences.append(f"The odometry of {names} is {grade.replace('_', ' ')}. The ellipses allow for that.")
+            effect = "The estimator assumes more noise, but the ellipses can still be too small."
+            sentences.append(f"The odometry of {names} is {grade.replace('_', ' ')}. {effect}")
     return sentences
