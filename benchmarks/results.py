@@ -40,6 +40,7 @@ from dgorl.io.output_files import atomic_file
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
 README = Path(__file__).parents[1] / "README.md"
+CHANGELOG = README.with_name("CHANGELOG.md")
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "real": real_teams.measure,
     "recordings": recordings.measure,
@@ -103,13 +104,19 @@ def rewrite_section(page: Path, name: str, options: Options) -> None:
     began = _cpu_seconds()
     tables = SECTIONS[name](options)
     cost = f"in {_cpu_seconds() - began:.0f} s of CPU time"
-    text = f"{tables}\n\nDGORL {dgorl.__version__}, measured with `{_command(name, options)}` {cost}."
+    text = f"{tables}\n\n{_version()}, measured with `{_command(name, options)}` {cost}."
     text += f" {_environment()}" if name in TIMED else ""
     _write_section(page, name, text)
     if name == "real" and page.resolve() == PAGE.resolve():
         recipe = f"`make data` downloads the public recordings, and `{_command(name, options)}` reproduces the table."
         _write_section(README, name, f"{real_teams.extract_summary(text)}\n{recipe}")
     print(text, flush=True)
+
+
+def _version() -> str:
+    """Name the measured version. Between releases, the package still has the number of the last one."""
+    is_released = "## Unreleased" not in CHANGELOG.read_text(encoding="utf-8")
+    return f"DGORL {dgorl.__version__}" if is_released else f"A development version after DGORL {dgorl.__version__}"
 
 
 def _write_section(page: Path, name: str, text: str) -> None:
