@@ -15,7 +15,7 @@ struct Votes {
   std::set<std::int64_t> clear, blocked;  // the peers with such links
   bool is_fresh = false, is_faulty = false;
 
-  // A move along the circle around one peer looks like an obstacle to the others, so one peer cannot outvote them.
+  // A move around one peer looks like an obstacle to the others, so one peer cannot outvote them.
   bool agree() const { return !is_faulty && (blocked.empty() || clear.size() > 1); }
 };
 
