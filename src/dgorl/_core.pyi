@@ -695,7 +695,7 @@ class TrackerRun:
     def stall_probabilities(self) -> list[float]:
         """Return for each member the probability that it is stalled."""
     def unconfirmed(self) -> list[int]:
-        """Return the members that are switched off, or whose place no measurements have confirmed since then."""
+        """Return the members that are switched off, or whose pose no measurements have confirmed since then."""
     def aside_since(self) -> list[float]:
         """Return for each member the time since which it is set aside as faulty, or infinity."""
     def jumps(self) -> list[list[int]]:

@@ -10,7 +10,7 @@ namespace {
 // In this many keyframes, the other links of a member get their chance to object.
 constexpr int kConfirmations = 3;
 
-// What the recent links of one member say about its place.
+// The evidence of one member's recent links on its position.
 struct Votes {
   std::set<std::int64_t> clear, blocked;  // the peers with such links
   bool is_fresh = false, is_faulty = false;

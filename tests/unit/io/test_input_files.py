@@ -37,7 +37,7 @@ def test_text_and_team_files_can_be_read_from_a_pipe_repeatedly():
         assert list(TeamFile.read(path).robots) == ["r1", "r2"]
 
 
-def test_a_regular_file_is_read_anew(tmp_path):
+def test_a_regular_file_is_read_again(tmp_path):
     with remembering_pipes():
         for content in (b"old", b"new"):
             (tmp_path / "file").write_bytes(content)

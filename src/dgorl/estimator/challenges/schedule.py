@@ -57,7 +57,7 @@ class Trust(NamedTuple):
         return Trust(self.tested_s + CHECKPOINT_INTERVAL if signs.is_tested else self.tested_s, self.passed_s)
 
     def after_passing(self) -> Trust:
-        """Return the trust after a challenge that has left the robot in its place."""
+        """Return the trust after a challenge that has not displaced the robot."""
         return self._replace(passed_s=self.tested_s)
 
 

@@ -41,7 +41,7 @@ def update_trust(checkpoint: Checkpoint, track: Track, given: Set[SegmentKey], s
 
 
 def find_stranded(track: Track, trust: Mapping[SegmentKey, Trust], step: Step) -> set[SegmentKey]:
-    """Return the restarted robots that drive, but whose place is still unconfirmed after their second challenge."""
+    """Return the restarted robots that drive, but whose pose is still unconfirmed after their second challenge."""
     overdue = (key for key in track.unconfirmed if trust[key].passed_s > CHECKPOINT_INTERVAL)
     return {key for key in overdue if not is_stationary(step.segments[key], step.now - CHECKPOINT_INTERVAL, step.now)}
 

@@ -1,7 +1,7 @@
-"""What odometry alone still shows about components that have parted, as a prior on the hypotheses of their reunion.
+"""Uses the coarse poses of components that have parted as a prior on the hypotheses of their reunion.
 
-A coarse pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can rule out a mirror
-image, which has another heading or lies on the other side.
+A coarse pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can resolve a flip
+ambiguity, whose two solutions differ in heading or position.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def select_ties(known: Iterable[CoarsePose], keys: Sequence[SegmentKey], body: I
 def weigh_ties(ties: Iterable[Tie], poses: Array, covariance: Array, reach: float) -> Array:
     """Return the log prior (B,) of optima with the newest ``poses`` (B, n, 3) and their ``covariance`` (B, 3n, 3n).
 
-    A robot may have slipped or been carried while it was away. It is then anywhere within ``reach`` meters.
+    A robot may have slipped or been kidnapped while it was away. It is then anywhere within ``reach`` meters.
     """
     anywhere = log(SEARCH.lost_while_apart / (tau * pi * reach**2))
     total = np.zeros(len(poses))
@@ -78,7 +78,7 @@ def place_by_ties(ties: Iterable[Tie], poses: Array, body: Indices, newest: Indi
 
 
 def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePose]) -> Component:
-    """Give the robots that stood during a reunion their coarse heading, which no range shows.
+    """Give the robots that were stationary during a reunion their coarse heading, which no range shows.
 
     ``start`` holds the first poses of the component ``merged``, with the covariance of the last of these.
     """
@@ -93,7 +93,7 @@ def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePo
             i = 3 * keys.index(known) + 2
             j = 3 * keys.index(parked) + 2
             is_informative = covariance[i, i] + variance < SEARCH.max_heading_sigma_rad**2 < covariance[j, j]
-            if not is_informative or not _has_stood(merged, parked) or paths[known] is not start.sequences[known]:
+            if not is_informative or not _was_stationary(merged, parked) or paths[known] is not start.sequences[known]:
                 continue
             change = merged.sequences[known].poses[-1, 2] + turn - merged.sequences[parked].poses[-1, 2]
             paths[parked] = paths[parked]._replace(poses=se2.compose(paths[parked].poses, [0.0, 0.0, change]))
@@ -105,5 +105,5 @@ def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePo
     return replace(start, sequences=paths, covariance=covariance)
 
 
-def _has_stood(component: Component, key: SegmentKey) -> bool:
+def _was_stationary(component: Component, key: SegmentKey) -> bool:
     return bool(np.ptp(component.sequences[key].poses[:, :2], axis=0).max() < OBSERVABILITY.negligible_motion_m)

@@ -128,7 +128,7 @@ class TeamState:
     stalled: frozenset[SegmentKey] = frozenset()
     """The members that more likely stand than move as their wheels report."""
     unconfirmed: frozenset[SegmentKey] = frozenset()
-    """The members that are switched off, or whose place no measurements have confirmed since then."""
+    """The members that are switched off, or whose pose no measurements have confirmed since then."""
 
     @cached_property
     def window(self) -> Window:

@@ -62,8 +62,8 @@ def _accumulate_parked_time(problem: Problem, ranges: Scalars, links: Indices, s
     moves_before = (before[ranges.i] + before[ranges.j])[order]
     moves_after = (after[ranges.i] + after[ranges.j])[order]
     is_first = np.diff(links[order], prepend=-1) != 0
-    has_stood = (moves_after[1:] == moves_before[:-1]) & (np.diff(np.abs(ranges.height[order])) == 0.0) & ~is_first[1:]
-    total = np.append(0.0, np.where(has_stood, np.diff(stamps[order]), 0.0).cumsum())
+    was_parked = (moves_after[1:] == moves_before[:-1]) & (np.diff(np.abs(ranges.height[order])) == 0.0) & ~is_first[1:]
+    total = np.append(0.0, np.where(was_parked, np.diff(stamps[order]), 0.0).cumsum())
     parked = np.empty(len(order))
     parked[order] = total - np.maximum.accumulate(np.where(is_first, total, 0.0))
     return parked

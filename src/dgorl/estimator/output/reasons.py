@@ -46,7 +46,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "come into range",
     ),
     ReasonCode.SWITCHED_OFF: (
-        "{robot} is or was switched off, and no measurement has confirmed yet that it has stayed in its place",
+        "{robot} is or was switched off, and no measurement has confirmed its pose yet",
         "switch {robot} on, and bring a peer into its line of sight",
     ),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (

@@ -31,7 +31,7 @@ class Continuity:
         self._jumps = unused_jumps
 
     def note_new_estimator(self) -> None:
-        """Count a jump, because a new estimator finds the frame anew and counts from zero."""
+        """Count a jump, because a new estimator initializes the frame again and counts from zero."""
         self._jumps = self.unused_jumps
 
     def follow(self, predictor: Predictor) -> Predictor:
