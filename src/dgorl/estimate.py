@@ -16,6 +16,7 @@ from dgorl.polar import Polar, check_against_ranges, to_polar
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
 
 
 class Status(StrEnum):
@@ -432,6 +433,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     _frame_loss: TeamFrameStatus = field(default=TeamFrameStatus.NO_REFERENCE, repr=False)
     stalled: bool = False
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
+    faults: tuple[SensorFault, ...] = ()
+    """The radios of all robots and beacons that have fallen silent within reach."""
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -481,7 +484,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
 
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
-        told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers")
+        told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers", "faults")
         return {name: _plain(getattr(self, name)) for name in (*told, "team_pose", "team_frame_status", "stalled")}
 
 

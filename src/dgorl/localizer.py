@@ -223,7 +223,8 @@ class Team:
     def view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         """Return the estimate in the frame of one robot, or of the world."""
         with explain_divergence(self.configuration.priors):
-            return self._view(robot, state, now)
+            estimate = self._view(robot, state, now)
+        return changed(estimate, faults=state.faults) if state.faults else estimate
 
     def _view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         if robot == WORLD:
@@ -456,7 +457,7 @@ class Localizer:
     def sensor_faults(self) -> list[SensorFault]:
         """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done.
 
-        Each fault has the texts ``what`` and ``advice``.
+        Each fault has the texts ``what`` and ``advice``. Silent radios are in ``Estimate.faults``.
         """
         with self.team.lock:
             return [*self.team.history.sensor_faults(), *self.team.flags.faults()]

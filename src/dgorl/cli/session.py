@@ -272,7 +272,9 @@ def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Pa
     smoothed = smoother.smooth(ticks)
     live = collect(smoothed.live, log.truth)
     write_trajectories(smoothed, log.truth, folder)
-    records = replace(collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live))
+    records = replace(
+        collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live), outages=live.outages
+    )
     return records, summarize_smoothing(smoothed, live) | {"cpu_s": time.process_time() - began}
 
 

@@ -95,7 +95,13 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     for section, values in suggested.items():
         yield f"To use the estimate directly, put `{yaml_line({section: values})}` in a file for --config."
     suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
-    for what, advice in (*describe_late_ranges(calibration), *suspicions, *describe_stalls(summary.get("stalls", {}))):
+    outages = [(each["what"], each["advice"]) for each in summary.get("faults", ()) if "until" in each]
+    for what, advice in (
+        *outages,
+        *describe_late_ranges(calibration),
+        *suspicions,
+        *describe_stalls(summary.get("stalls", {})),
+    ):
         yield f"Warning: {what}. {as_sentences(advice)}"
 
 

@@ -16,6 +16,7 @@ from rich.text import Text
 
 from dgorl.cli.table import LOCATED
 from dgorl.cli.terminal import plain_text
+from dgorl.sensing.faults import SILENT, SILENT_ADVICE
 
 COLORS = {"tracked": "green", "position": "cyan", "unobservable": "yellow", "ambiguous": "magenta", "isolated": "red"}
 STALLED = "is stalled: it stands while its wheels report motion"
@@ -44,16 +45,14 @@ def tables(state: Mapping[str, Any], ego: str | None) -> RenderableType:
     reporting = {name: r for name, r in robots.items() if r["says"] is not None and ego in (None, name)}
     parts: list[RenderableType] = [plain_text(f"Team {state['team']}: {describe_reporting(robots)}", style="bold")]
     if reporting:
-        parts.append(_Fitted(reporting))
+        parts.append(_Fitted(reporting, state.get("without_heading", ())))
     if anchors := state.get("anchors"):
         listed = ", ".join(f"{name} ({x:g}, {y:g})" for name, (x, y) in islice(anchors.items(), LISTED_ANCHORS))
         more = f" and {len(anchors) - LISTED_ANCHORS} more" if len(anchors) > LISTED_ANCHORS else ""
         parts.append(plain_text(f"Anchors: {listed}{more}"))
     if ego is not None and reporting:
         parts.extend(_reasons(reporting[ego]["says"]["peers"]))
-    parts.extend(
-        plain_text(line, style="yellow") for line in remarks(state) if ego is None or line.startswith(f"{ego}:")
-    )
+    parts.extend(plain_text(line, style="yellow") for line in remarks(state, ego))
     return Group(*parts)
 
 
@@ -62,6 +61,7 @@ class _Fitted:
     """The table of the reporting robots. It omits columns until it fits the terminal."""
 
     reporting: Mapping[str, Any]
+    without_heading: Collection[str]
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         for left_out in LEFT_OUT:
@@ -79,18 +79,23 @@ class _Fitted:
             justify: Literal["left", "right"] = "left" if name in TEXT_COLUMNS else "right"
             table.add_column(Text(name), justify=justify, no_wrap=not wraps, overflow="fold" if wraps else "ellipsis")
         for name, robot in self.reporting.items():
-            for first, cells, style in _rows(name, robot):
+            for first, cells, style in _rows(name, robot, self.without_heading):
                 table.add_row(first, *(cells[k] for k in kept if k < len(cells)), style=style)
             table.add_section()
         return table
 
 
-def remarks(state: Mapping[str, Any]) -> list[str]:
-    """Return one line for each robot that is missing, misconfigured, rejected, badly calibrated or has a bad link."""
-    lines = []
+def remarks(state: Mapping[str, Any], ego: str | None = None) -> list[str]:
+    """Return one line for each robot that is missing, misconfigured, rejected, badly calibrated or has a bad link.
+
+    Silent radios and a stale team file come first. With ``ego``, the other lines are only about that robot.
+    """
+    lines = [f"{name}: its radio {SILENT}; {SILENT_ADVICE}" for name in state.get("silent_radios", ())]
+    if is_stale := state.get("stale_team_file"):
+        lines.append("this monitor uses a different team.yaml than all running agents; restart it with their file")
     for name, robot in state["robots"].items():
         what = []
-        if robot["same_team_file"] is False:
+        if robot["same_team_file"] is False and not is_stale:
             what.append("uses a different team.yaml")
         if robot["says"] is None and robot["heard_s_ago"] is None:
             what.append("is on the network, but has sent nothing yet" if robot["present"] else "is not on the network")
@@ -109,11 +114,11 @@ def remarks(state: Mapping[str, Any]) -> list[str]:
             what.extend(
                 f"its ranges to {peer} {LINK_FAULTS[state]}" for peer, state in links.items() if state in LINK_FAULTS
             )
-        if what:
+        if what and ego in (None, name):
             lines.append(f"{name}: {'; '.join(what)}")
-    if state["strangers"]:
+    if state["strangers"] and ego is None:
         lines.append(f"these robots are on the network but not in the team file: {', '.join(state['strangers'])}")
-    if state["nameless"]:
+    if state["nameless"] and ego is None:
         lines.append(f"network participants whose names are not valid robot names: {state['nameless']}")
     return lines
 
@@ -139,7 +144,9 @@ def _is_reporting(robot: Mapping[str, Any]) -> bool:
     return robot["says"] is not None and robot["says"]["s_ago"] < STALE_S
 
 
-def _rows(name: str, robot: Mapping[str, Any]) -> Iterator[tuple[str, list[RenderableType], str]]:
+def _rows(
+    name: str, robot: Mapping[str, Any], without_heading: Collection[str]
+) -> Iterator[tuple[str, list[RenderableType], str]]:
     """Yield one table row per peer of a robot, as (robot name, cells, style). Only the first row carries the name."""
     says = robot["says"]
     silent = says["s_ago"] >= STALE_S
@@ -148,15 +155,16 @@ def _rows(name: str, robot: Mapping[str, Any]) -> Iterator[tuple[str, list[Rende
         yield name, [*head, "none"], GRAY if silent else ""
     for peer, seen in says["peers"].items():
         x, y, theta = seen["pose"] or (None, None, None)
+        has_heading = peer not in without_heading
         stale = silent or (seen["age_s"] or 0.0) >= STALE_S
         cells: list[RenderableType] = [
             plain_text(peer),
             plain_text(seen["status"], style="" if stale else COLORS.get(seen["status"], "")),
             number(x, 1),
             number(y, 1),
-            number(None if theta is None else degrees(theta), 0),
+            number(None if theta is None or not has_heading else degrees(theta), 0),
             number(seen["position_sigma_m"], 2),
-            number(seen["heading_sigma_deg"], 0),
+            number(seen["heading_sigma_deg"] if has_heading else None, 0),
             number(seen["age_s"], 1),
             number(100 * says["loss"][peer] if peer in says["loss"] else None, 0),
         ]

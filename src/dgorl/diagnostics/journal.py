@@ -15,6 +15,7 @@ from pathlib import Path
 
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
+from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
 from dgorl.io.text import counted
@@ -65,6 +66,7 @@ def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
         settings = log.settings(config)
         report = try_repairs(log, settings)
         yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
+        yield from check_incidents(log, settings, with_stalls=not report.mistakes)
         yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
     if not path.with_name(path.name + "-mark").is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"

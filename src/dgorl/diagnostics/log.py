@@ -16,11 +16,11 @@ from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
 from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
+from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, find_quick_mistakes, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
-from dgorl.diagnostics.stalls import check_stalls
 from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.sensors.odometry import motion_settings
@@ -113,7 +113,8 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
         yield ok(AREA, f"{what} from t = {start:.12g} s")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
-    yield from check_stalls(log, configuration) if is_shared and not (is_unusable or report.mistakes) else ()
+    if (is_shared or log.live) and not is_unusable:
+        yield from check_incidents(log, configuration, with_stalls=not report.mistakes)
     yield from (*bearings, *truth)
     yield from check_tags(log, configuration)
     yield from check_anchors(log, repaired) if is_shared else ()

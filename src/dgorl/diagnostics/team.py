@@ -18,6 +18,7 @@ from dgorl.live.telemetry.snapshot import clocks_ahead
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
 from dgorl.sensing.corrections import describe_unknown_names
+from dgorl.sensing.faults import RADIO, SILENT, SILENT_ADVICE
 
 AREA = "network"
 CLOCKS = "clocks"
@@ -109,6 +110,8 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     for robot in there:
         yield from _message_problems(heard, robots[robot])
         yield from _own_reports(robots[robot], robots)
+    for name in heard.watch.silent_radios(heard.now):
+        yield warning(RADIO, f"{name}: its radio {SILENT}", SILENT_ADVICE)
     yield from _upgrades(heard)
     yield from _files(heard)
     yield from coincident_beacons(team.configuration)

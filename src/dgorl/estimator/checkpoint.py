@@ -12,6 +12,7 @@ from dgorl.estimator.calibration.priors import typical_rssi_noise
 from dgorl.estimator.challenges.schedule import Trust
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.component import Component
+from dgorl.estimator.health.radios import Radios
 from dgorl.estimator.health.state import Health
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
@@ -70,6 +71,8 @@ class Checkpoint:
     """When each segment's component last parted, in seconds. The search uses no older data of it."""
     learned: Mapping[str, Learned] = field(default_factory=dict)
     """Each robot's calibration when it was last proven."""
+    radios: Radios = field(default_factory=Radios)
+    """When each radio last had a range, and which ones have fallen silent."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 

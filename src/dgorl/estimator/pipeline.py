@@ -16,6 +16,7 @@ from dgorl.estimator.following import conclude_tracking, continue_tags, follow_t
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.health.disowned import find_disowned, without_disowned
+from dgorl.estimator.health.radios import watch_radios
 from dgorl.estimator.jumps import add_search_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.parting import continue_coasting, part_components
@@ -34,12 +35,15 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
     """
     now = previous.stamp + CHECKPOINT_INTERVAL
     failures = Failures()
+    radios = previous.radios
     result = Checkpoint(now, members=previous.members, jumps=previous.jumps)
     with failures.guard(segment.key for segment in view.segments):
         if ego is not None and view.exceeds_neighborhood:
             previous, view = restrict_to_neighborhood(previous, view, ego, now)
         result = _run_stages(previous, view, now, failures)
-    return replace(result, failed=frozenset(failures.segments)) if failures.segments else result
+    with failures.guard(()):
+        radios = watch_radios(radios, result.applied_to(view), (*result.tracks, *result.coasting), result.members, now)
+    return replace(result, radios=radios, failed=frozenset(failures.segments) or result.failed)
 
 
 def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failures: Failures) -> Checkpoint:

@@ -26,6 +26,7 @@ from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
+from dgorl.evaluation.outages import describe_outages
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
@@ -99,6 +100,7 @@ def write(
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),
+        "faults": [*about.get("faults", ()), *describe_outages(records.outages)],
         "stalls": find_stalls(records.between_robots()),
         "links": link_rows,
         **_distribution(records, configuration),

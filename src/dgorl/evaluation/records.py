@@ -24,9 +24,11 @@ from dgorl.estimate import (
     polar_of,
 )
 from dgorl.estimator.optimization.problem import Exchange
+from dgorl.evaluation.outages import Outages, outages_in
 from dgorl.measurements import WORLD
 from dgorl.replay import Tick
 from dgorl.se2 import Array, between, wrap
+from dgorl.sensing.faults import SensorFault
 
 LOCATED = (Status.POSITION, Status.TRACKED)
 MAXIMUM_GAP = 1.0
@@ -119,6 +121,7 @@ class Records:
         trajectories: For a smoothed log, the positions (T, 2) of each robot in one frame, by method and robot.
         team_poses: For each ego robot, its poses in the team frame by update time. Updates without one are omitted.
         tag_readings: The edges of the measurements of tags, in the order of time.
+        outages: For each silent radio, the time of the last update that reported it.
     """
 
     egos: tuple[str, ...]
@@ -137,6 +140,7 @@ class Records:
     trajectories: Mapping[str, Mapping[str, Array]] = field(default_factory=dict)
     team_poses: Mapping[str, Mapping[float, TeamPose]] = field(default_factory=dict)
     tag_readings: tuple[Edge, ...] = ()
+    outages: Outages = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -165,7 +169,9 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     exchanges: list[Exchange] = []
     team_poses: dict[str, dict[float, TeamPose]] = {}
     stalled: dict[str, set[int]] = {}
+    outages: dict[SensorFault, float] = {}
     for tick in ticks:
+        outages.update(outages_in(tick))
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
         last = tick.estimates
@@ -210,6 +216,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(link_states.get(stamp, {}) for stamp in sorted(formations)),
         tuple(left_out),
         team_poses=team_poses,
+        outages=outages,
     )
 
 

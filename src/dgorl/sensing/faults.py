@@ -4,6 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from dgorl.io.dates import date_suffix
+
+RADIO = "radio"
+SILENT = "has had no ranges, although another radio was within reach"
+SILENT_ADVICE = "check the power, cable and driver of that radio, and whether its antenna is covered"
+
 
 @dataclass(frozen=True)
 class SensorFault:
@@ -23,9 +29,15 @@ class SensorFault:
     @property
     def what(self) -> str:
         """The fault and the action in one sentence, without the advice."""
-        return f"{self.robot}: since t = {self.since:.1f} s, the {self.sensor} {self.symptom}; {self.action}"
+        since = f"t = {self.since:.1f} s{date_suffix(self.since)}"
+        return f"{self.robot}: since {since}, the {self.sensor} {self.symptom}; {self.action}"
 
     @property
     def kind(self) -> tuple[str, str, str]:
         """Identifies the fault while its figures change, so that it is logged only once."""
         return self.robot, self.sensor, self.advice
+
+
+def silent_radio(name: str, since: float) -> SensorFault:
+    """Return the fault of a robot's or beacon's radio whose last range has the timestamp ``since``."""
+    return SensorFault(name, RADIO, since, SILENT, "the estimate continues without them", SILENT_ADVICE)

@@ -62,7 +62,7 @@ def test_repeated_warnings_are_logged_once_and_then_counted(tmp_path: Path) -> N
     assert events["bad line"] == 1
     total = sum(record.get("times", 1) for record in entries if record["event"] == "bad line")
     assert total == INVALID_LINES, "the remaining warnings are counted before the agent exits"
-    (stop,) = (record for record in entries if record["event"].startswith("the agent stalled"))
+    (stop,) = (record for record in entries if record["event"].startswith("the agent was unresponsive"))
     assert SUSPENDED_S - 0.5 <= stop["for_s"] < SUSPENDED_S + 20
     (first, *_) = (record for record in entries if record["event"].startswith("odometry overlaps"))
     assert 1.0 < first["by_s"] < 3.5

@@ -14,7 +14,7 @@ import dgorl
 from dgorl import Localizer, Odometry, Scenario, se2, simulate
 from dgorl.cli.main import main
 from dgorl.cli.watch_table import remarks
-from dgorl.diagnostics.stalls import check_stalls
+from dgorl.diagnostics.incidents import check_incidents
 from dgorl.estimator.output.prediction import twist_of
 from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.ros2 import messages
@@ -148,12 +148,12 @@ def test_the_report_shows_a_stall():
 @pytest.mark.long
 def test_the_doctor_names_a_stall_and_none_in_a_healthy_team():
     log = simulate(replace(TEAM, steps=120, stall="r2@42:10"))
-    (finding,) = check_stalls(log, log.settings())
+    (finding,) = check_incidents(log, log.settings())
     words = finding.what.split()
     assert words[:3] == ["r2", "was", "stalled"]
     assert [float(words[6]), float(words[8])] == pytest.approx([42.0, 52.0], abs=2.0)
     healthy = simulate(replace(TEAM, steps=120, stall=None))
-    assert not list(check_stalls(healthy, healthy.settings()))
+    assert not list(check_incidents(healthy, healthy.settings()))
 
 
 @pytest.mark.long

@@ -34,6 +34,7 @@ from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
 from dgorl.protocol.releases import Settings
+from dgorl.sensing.faults import RADIO
 
 OTHER_PATH = "choose another path with --write"
 UNREADABLE = "docs/reference/log-formats.md describes the formats"
@@ -152,6 +153,8 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     if counts[Level.WARNING]:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
         opening = "The data do not fit:" if is_misfit else "No problem was found, but"
+        if any(finding.area == RADIO for finding in findings):
+            opening = "A radio has fallen silent:"
         return f"{opening} see the {counted(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
     return f"No problem was found{notes}."
 

@@ -33,3 +33,28 @@ class HealthTuning:
 
 
 HEALTH = HealthTuning()
+
+
+@dataclass(frozen=True)
+class SilenceTuning:
+    """When a radio without ranges is reported as a fault."""
+
+    missed_s: float = 20.0
+    """It must be silent within reach for this long. A passing person or vehicle blocks it more briefly."""
+    steady_s: float = 10.0
+    """It must once have ranged steadily for this long, because gaps are normal for an occasional sensor."""
+    steady_ranges: int = 4
+    """Steady ranging has this many ranges between two checkpoints, which a link at 1 Hz reaches."""
+    reach_share: float = 0.7
+    """Ranges are expected up to this share of the distance at which links end, because they fade gradually."""
+    near_m: float = 8.0
+    """Up to this distance, the longest range shows the size of the team rather than the limit of its radios."""
+    near_margin_m: float = 1.0
+    """Such a team's reach exceeds its longest range by this much, so that a fixed formation is within reach."""
+    remembered_losses: int = 16
+    """The reach follows this many lost links, so that it adapts when the team moves to another area."""
+    shortest_baseline_m: float = 1.0
+    """The ranges of two anchors that are closer than this give no useful position."""
+
+
+SILENCE = SilenceTuning()

@@ -28,6 +28,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.runtime.deferred import Deferring, deferrable
+from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME
 
 
@@ -79,6 +80,8 @@ class TeamNow(Deferring):
     """The tags of each merged component, followed by those that single robots have located."""
     coasting: tuple[TeamState, ...] = ()
     """The coarse poses of the components that have parted, newest first."""
+    faults: tuple[SensorFault, ...] = ()
+    """The radios that are silent at the underlying checkpoint."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

@@ -50,7 +50,7 @@ class Updates:
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = frozenset(checkpoint.health.in_state(HealthState.EXCLUDED))
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
-        self._team = changed(team, parameters=checkpoint.calibration)
+        self._team = changed(team, parameters=checkpoint.calibration, faults=checkpoint.radios.faults)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 

@@ -38,6 +38,7 @@ from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.sensing.corrections import describe_unknown_names
+from dgorl.sensing.faults import RADIO
 from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
@@ -383,6 +384,7 @@ class Agent:
         own, frame_status = (None, TeamFrameStatus.INTERNAL_ERROR) if self.latest is None else self.latest.own_pose()
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
+        silent = () if self.latest is None else self.latest.estimate.faults
         return Report(
             robot=self.robot,
             stamp=stamp,
@@ -405,7 +407,12 @@ class Agent:
             calibration=sensors,
             losses=self._gossip.losses(now),
             maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
-            faults=(*self._sensors.faults, *self._sensors.carrying(), *(late if now >= self._starts_until else ())),
+            faults=(
+                *self._sensors.faults,
+                *self._sensors.carrying(),
+                *(late if now >= self._starts_until else ()),
+                *silent,
+            ),
             team_pose=own,
             twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
             delay=now - stamp,
@@ -475,10 +482,12 @@ class Agent:
             return
         links, self._link_states = self._link_states or {}, None
         if is_watched(self.transport):
-            self.transport.send(
-                DETAILS,
-                write_details(self._telemetry.head(now), report.peers, links, self._signer, is_stalled=report.stalled),
+            head = self._telemetry.head(now)
+            silent = [fault.robot for fault in report.faults if fault.sensor == RADIO]
+            details = write_details(
+                head, report.peers, links, self._signer, is_stalled=report.stalled, silent_radios=silent
             )
+            self.transport.send(DETAILS, details)
         self.transport.send(TELEMETRY, bulletin)
 
     def _all_rejected(self) -> dict[str, int]:

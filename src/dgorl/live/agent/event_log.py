@@ -1,4 +1,4 @@
-"""Writes an agent's problems to the log: disk errors, estimator failures, rejected data and stalls."""
+"""Writes an agent's problems to the log: disk errors, estimator failures, rejected data and delays."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from dgorl.live.agent.json_logs import log_faults, log_repeats
 from dgorl.live.telemetry.report import Report
 from dgorl.protocol.bundles.envelope import Reason
 
-STALL_S = 5.0
-"""A pass of the main loop that takes more than this many seconds is logged as a stall."""
+UNRESPONSIVE_S = 5.0
+"""A pass of the main loop that takes more than this many seconds is logged."""
 
 SUMMARY_CHECK_S = 1.0
 """The interval in seconds at which summaries of repeated warnings are checked."""
@@ -37,7 +37,7 @@ log = logging.getLogger("dgorl.agent")
 
 
 class EventLog:
-    """Writes an agent's disk errors, estimator failures, rejected data and stalls to the log.
+    """Writes an agent's disk errors, estimator failures, rejected data and delays to the log.
 
     Call :meth:`check` in every pass of the main loop, and :meth:`report` for each estimate.
     """
@@ -52,10 +52,12 @@ class EventLog:
     def check(self, agent: Agent) -> None:
         """Log the problems that occurred since the last call."""
         now = time.monotonic()
-        if now - self._checked_at > STALL_S:
+        if now - self._checked_at > UNRESPONSIVE_S:
             spent = time.process_time() - self._spent
             fields = {"for_s": round(now - self._checked_at, 1), "of_it_computing_s": round(spent, 1)}
-            log.warning("the agent stalled: it was stopped, suspended, or short of CPU time", extra={"fields": fields})
+            log.warning(
+                "the agent was unresponsive: it was stopped, suspended, or short of CPU time", extra={"fields": fields}
+            )
         self._checked_at = now
         log_problems(agent)
         if self._doubt_s >= DOUBT_S and not self._has_advised:
@@ -73,7 +75,7 @@ class EventLog:
         """
         log_faults(log, report.faults, self._logged_faults)
         weight = max((DOUBT_WEIGHTS.get(peer.reason_code, -1.0) for peer in report.peers.values()), default=-1.0)
-        elapsed, self._reported_at = min(max(report.stamp - self._reported_at, 0.0), STALL_S), report.stamp
+        elapsed, self._reported_at = min(max(report.stamp - self._reported_at, 0.0), UNRESPONSIVE_S), report.stamp
         self._doubt_s = max(self._doubt_s + weight * elapsed, 0.0)
         for reason, count in report.rejected.items():
             if (grown := count - self._rejected[reason]) > 0 and reason.partition(": ")[0] not in DETAILED_REASONS:

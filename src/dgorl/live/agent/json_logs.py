@@ -144,9 +144,17 @@ def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[t
     faults = list(faults)
     for kind in sorted(logged - {fault.kind for fault in faults}):
         logged.remove(kind)
-        log.info("a sensor fault has ended", extra={"fields": {"sensor": kind[1]}, "kind": " ".join(kind)})
+        log.info(
+            "a sensor fault has ended", extra={"fields": {"sensor": kind[1], "of": kind[0]}, "kind": " ".join(kind)}
+        )
     for fault in faults:
         if fault.kind not in logged:
             logged.add(fault.kind)
-            fields = {"sensor": fault.sensor, "since": fault.since, "what": fault.what, "advice": fault.advice}
+            fields = {
+                "sensor": fault.sensor,
+                "of": fault.robot,
+                "since": fault.since,
+                "what": fault.what,
+                "advice": fault.advice,
+            }
             log.warning("a sensor is faulty", extra={"fields": fields, "kind": " ".join(fault.kind)})

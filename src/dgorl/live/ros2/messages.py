@@ -15,7 +15,7 @@ from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.measurements import WORLD
 from dgorl.polar import Polar
-from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.faults import RADIO, SensorFault
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"
@@ -207,7 +207,7 @@ def status(
     sensors = [
         {
             "level": WARN,
-            "name": f"dgorl/{report.robot}/sensors/{fault.sensor}",
+            "name": f"dgorl/{report.robot}/sensors/{_sensor_name(fault, report.robot)}",
             "message": printable(fault.what),
             "hardware_id": fault.robot,
             "values": _key_values(since=f"{fault.since:.1f}", action=fault.action, advice=fault.advice),
@@ -215,6 +215,11 @@ def status(
         for fault in (*report.faults, *faults)
     ]
     return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
+
+
+def _sensor_name(fault: SensorFault, robot: str) -> str:
+    """Return a name that is unique in a robot's status, which also lists the silent radios of other devices."""
+    return f"{RADIO}/{fault.robot}" if fault.sensor == RADIO and fault.robot != robot else fault.sensor
 
 
 def _frame_values(own: OwnPose | None) -> dict[str, object]:

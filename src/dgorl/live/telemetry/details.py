@@ -6,7 +6,7 @@ more fields.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Annotated
 
@@ -29,7 +29,7 @@ class Details(Head, frozen=True):
 
     Its header equals that of the telemetry message that it belongs to. Reason codes and link states are text, so that a
     monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
-    ``stalled`` for each stalled robot, which may be the sender.
+    ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -39,11 +39,18 @@ class Details(Head, frozen=True):
 _decoder = msgspec.msgpack.Decoder(Details)
 _CODES = {code.value: code for code in ReasonCode}
 _STALLED = "stalled"
+_SILENT = "silent"
 _STATES = {state.value: state for state in LinkState}
 
 
 def write_details(
-    head: Head, peers: Mapping[str, Peer], links: Mapping[str, LinkState], signer: Signer, *, is_stalled: bool = False
+    head: Head,
+    peers: Mapping[str, Peer],
+    links: Mapping[str, LinkState],
+    signer: Signer,
+    *,
+    is_stalled: bool = False,
+    silent_radios: Iterable[str] = (),
 ) -> bytes:
     """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
 
@@ -53,6 +60,7 @@ def write_details(
     states = [(name, state.value) for name, state in links.items()]
     stalled = [head.robot] * is_stalled + [name for name, peer in peers.items() if peer.stalled]
     states += [(name, _STALLED) for name in stalled]
+    states += [(name, _SILENT) for name in silent_radios]
     body = Details(*msgspec.structs.astuple(head), rows[:NAMES], states[:NAMES])  # type: ignore[call-arg]
     return wrap(DETAILS, msgspec.msgpack.encode(body), signer)
 
@@ -84,7 +92,10 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
         )
     links = {name: _STATES[state] for name, state in details.links if state in _STATES}
     detailed = frozenset(name for name, _, _ in known)
-    return replace(bulletin, peers=peers, detailed=detailed, links=links, stalled=bulletin.robot in stalled)
+    silent = frozenset(name for name, state in details.links if state == _SILENT)
+    return replace(
+        bulletin, peers=peers, detailed=detailed, links=links, stalled=bulletin.robot in stalled, silent_radios=silent
+    )
 
 
 def _thousandths(velocity: tuple[float, float, float] | None) -> tuple[int, int, int] | None:

@@ -115,6 +115,16 @@ class Observer:
         self._details: dict[str, Details] = {}
         self._stamps = {(robot, kind): MessageStamps() for robot in roster.robots for kind in (Digest, Telemetry)}
 
+    def silent_radios(self, now: float) -> list[str]:
+        """Return the robots and beacons whose radios a running agent reports as silent."""
+        bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
+        return sorted({name for bulletin in bulletins for name in bulletin.silent_radios})
+
+    def is_file_stale(self, hashes: Collection[bytes], now: float) -> bool:
+        """Return whether all running agents share one team file, which has none of the observer's ``hashes``."""
+        used = {seen.configuration for seen in self.robots.values() if seen.live(now)}
+        return len(used) == 1 and used.isdisjoint(hashes)
+
     def take(self, messages: Collection[Received]) -> None:
         """Verify and record received messages."""
         for message in messages:

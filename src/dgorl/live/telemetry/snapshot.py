@@ -31,6 +31,9 @@ def snapshot(
         "clock": team.configuration.clock,
         "robots": {robot: _robot(team, seen, robot in present, clocks, now) for robot, seen in observer.robots.items()},
         "strangers": sorted({*present, *observer.strangers} - set(team.robots)),
+        "silent_radios": observer.silent_radios(now),
+        "stale_team_file": observer.is_file_stale(team.accepted_hashes, now),
+        "without_heading": sorted({*team.configuration.tags, *team.configuration.beacons}),
         "nameless": nameless or int(observer.nameless > 0),
     } | ({"anchors": anchors} if anchors else {})
 

@@ -118,6 +118,8 @@ class Telemetry:
     detailed: frozenset[str] = frozenset()
     links: Mapping[str, LinkState] = field(default_factory=dict)
     stalled: bool = False
+    silent_radios: frozenset[str] = frozenset()
+    """The robots and beacons whose radios this robot reports as silent, also from the second message."""
 
 
 class TelemetryWriter:

@@ -1,4 +1,4 @@
-"""Replays a log to find the robots that have stalled. A stall is short, so the windows of the repairs can miss it."""
+"""Replays a log to find stalled robots and silent radios, which the short windows of the repairs can miss."""
 
 from __future__ import annotations
 
@@ -9,16 +9,18 @@ from dgorl.diagnostics.findings import Finding, warning
 from dgorl.errors import DgorlError
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.outages import describe_outages, outages_in
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
 from dgorl.logs.log import Log
 from dgorl.measurements import Range
 from dgorl.replay import replay
+from dgorl.sensing.faults import RADIO, SensorFault
 
 
-def check_stalls(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Warn of each robot that has stood while its wheels reported motion. Only ranges can show that."""
+def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool = True) -> Iterator[Finding]:
+    """Warn of each silent radio, and of each robot that has stood while its wheels reported motion."""
     robots = sorted(set(log.robots) - configuration.tags)
-    if not robots or not any(isinstance(m, Range) for m in log.measurements):
+    if not any(isinstance(m, Range) for m in log.measurements):
         return
     # The checkpoints hold the tracker's verdict, so the updates between them can be few.
     coarse = merge(configuration, {"period": CHECKPOINT_INTERVAL / 2}, "the check for stalls")
@@ -30,8 +32,11 @@ def check_stalls(log: Log, configuration: Configuration) -> Iterator[Finding]:
         return
     accidents: Accidents = {}
     end = 0.0
+    outages: dict[SensorFault, float] = {}
     for tick in ticks:
-        if (checkpoint := ticks.checkpoint) is not None:
+        outages.update(outages_in(tick))
+        if with_stalls and (checkpoint := ticks.checkpoint) is not None:
             accidents, end = checkpoint.accidents_after(accidents), tick.stamp
+    yield from (warning(RADIO, each["what"], each["advice"]) for each in describe_outages(outages))
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
     yield from (warning("wheels", what, advice) for what, advice in describe_stalls(list_stalls(spans)))

@@ -1,0 +1,28 @@
+"""Lists the times in which the estimates of a replay have reported silent radios."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from dgorl.io.dates import date_suffix
+from dgorl.replay import Tick
+from dgorl.sensing.faults import SensorFault
+
+Outages = Mapping[SensorFault, float]
+"""For each fault, the time in seconds of the last update that reported it."""
+
+
+def outages_in(tick: Tick) -> Outages:
+    """Return the faults that any robot reports in one update."""
+    return {fault: tick.stamp for estimate in tick.estimates.values() for fault in estimate.faults}
+
+
+def describe_outages(outages: Outages) -> list[dict[str, Any]]:
+    """Return the entries of the summary's ``faults``."""
+    entries = []
+    for fault, until in outages.items():
+        span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
+        what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
+        entries.append({**vars(fault), "until": until, "what": what})
+    return entries
