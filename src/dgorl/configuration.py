@@ -124,7 +124,7 @@ class Ranging:
     scale: float = 1.0
     """Factor by which each reported range is multiplied."""
     offset: float = 0.0
-    """Offset that is added after scaling, in meters."""
+    """Offset that is added to every range after scaling, in meters. It is negative if the ranges are too long."""
     sigma: float | None = None
     """Standard deviation of a range at zero distance, in meters. Null uses each measurement's own, or else 0.15 m."""
     sigma_per_metre: float = 0.0
@@ -160,7 +160,7 @@ class Correction:
     since: float | None = None
     """Only measurements from this timestamp on are corrected. Null corrects all."""
     time_offset: float = 0.0
-    """Seconds that are added to each timestamp."""
+    """Seconds that are added to each timestamp. They are negative if the timestamps are too late."""
     time_drift: float = 0.0
     """Further seconds that are added to a timestamp for each second after `since`."""
     invert: tuple[Literal["forward", "lateral", "turn"], ...] = ()
@@ -180,7 +180,7 @@ class Bearings:
     """Settings for bearing measurements, which are corrected as reported + offset."""
 
     offset: float = 0.0
-    """Offset that is added to the reported bearing, in radians."""
+    """Offset that is added to the reported bearing, in radians. A positive one turns it counterclockwise."""
     sigma: float | None = None
     """Standard deviation of a bearing in radians. Null uses each measurement's own, or else 0.05 rad."""
     kernel: Kernel = "cauchy"
@@ -349,6 +349,7 @@ class Configuration:
     """Values for single devices: linear_scale, angular_scale, range_offset in meters, and a tag's maximum_speed.
 
     The latter is 2 m/s by default. A name such as `r1:front` gives the range_offset of one antenna.
+    A range_offset is added to each range of that device, so it is negative if its ranges are too long.
     """
     reference: str | None = None
     """The robot whose odometry frame is the team frame, unless there is a world frame. Null selects the first name."""

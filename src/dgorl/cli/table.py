@@ -85,7 +85,8 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     """Yield sentences on what the online calibration and the fault detection found."""
     calibration, links = summary.get("calibration", ()), summary.get("links", ())
     suggested = summary.get("suggested_settings", {})
-    if "devices" not in suggested:  # One wrong odometry scale makes the sensors of the whole team look noisy.
+    has_wrong_scale = any(own.keys() - {"range_offset"} for own in suggested.get("devices", {}).values())
+    if not has_wrong_scale:  # One wrong odometry scale makes the sensors of the whole team look noisy.
         yield from describe_odometry(summary.get("odometry", {}))
         yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
         yield from (as_sentences(what, advice) for what, advice in describe_blocked_ranges(blocked_share(links)))

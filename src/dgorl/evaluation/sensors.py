@@ -12,6 +12,7 @@ from dgorl.configuration import Configuration
 from dgorl.estimate import TeamCalibration
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.sensing.kinds import BY_NAME
+from dgorl.sensing.range_offsets import find_biased_radio
 
 NORMAL_NOISE_FACTOR = 1.5
 """A sensor's noise is reported if its ratio to the configured noise exceeds this."""
@@ -145,6 +146,15 @@ def find_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Config
     ``rows`` come from :func:`as_rows`. They are relative to the scales in effect, which an odometry type may set.
     A scale is given for one robot, because a value under ``motion`` would also apply to robots of another kind.
     """
+    rows = list(rows)
+    found = []
+    links = [row for row in rows if row["parameter"] == "range_bias" and row["released"]]
+    if biased := find_biased_radio({(row["robot"], row["peer"]): row["value"] for row in links}):
+        radio, excess = biased
+        rows = [row for row in rows if row["parameter"] != "range_bias" or radio not in (row["robot"], row["peer"])]
+        if abs(excess) > SETTINGS["range_bias"].threshold:
+            used = configuration.devices.get(radio, {}).get("range_offset", 0.0)
+            found.append(WrongSetting(("devices", radio, "range_offset"), used, used - excess, " m"))
     learned: dict[tuple[tuple[str, ...], Setting], list[tuple[float, float]]] = {}
     for row in rows:
         setting, robot = SETTINGS.get(row["parameter"]), row["robot"]
@@ -153,7 +163,6 @@ def find_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Config
             section = motion_settings(configuration, robot) if is_own else getattr(configuration, setting.section)
             used, owner = getattr(section, setting.name), ("devices", robot) if is_own else (setting.section,)
             learned.setdefault((owner, setting), []).append((used, setting.corrected(used, row["value"])))
-    found = []
     for (keys, setting), values in learned.items():
         used, suggested = map(median, zip(*values, strict=True))
         if abs(suggested - used) > setting.threshold * (used if setting.corrected is mul else 1.0):

@@ -25,6 +25,7 @@ from dgorl.measurements import LARGEST, valid_agent_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import BITS_64, Text, short
+from dgorl.sensing.range_offsets import find_biased_radio
 
 BULLETIN_INTERVAL_S = 0.4
 """The shortest interval between two telemetry messages in seconds."""
@@ -209,8 +210,12 @@ def check_head(head: Head, sender: str, roster: Roster) -> None:
 def _unusual_calibration(known: Sensors, robot: str) -> list[tuple[str, float]]:
     """Return the robot's calibration parameters whose median estimate is outside the normal range."""
     found = []
+    parameters = [p for p in known.parameters if p.released]
+    biased = find_biased_radio({tuple(p.robots): p.value for p in parameters if p.name == "range_bias"})
+    if biased is not None and biased[0] != robot:  # A link to that radio says nothing about this robot's.
+        parameters = [p for p in parameters if p.name != "range_bias" or biased[0] not in p.robots]
     for name, (low, high) in NORMAL_RANGES.items():
-        mine = [p.value for p in known.parameters if p.name == name and p.released and robot in p.robots]
+        mine = [p.value for p in parameters if p.name == name and robot in p.robots]
         if mine and not low <= median(mine) <= high:
             found.append((name, round(median(mine), 3)))
     return found
