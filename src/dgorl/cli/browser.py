@@ -14,6 +14,8 @@ from typing import IO, Any
 
 from dgorl.cli.watch_table import STALLED, describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
+from dgorl.evaluation.outages import outages_in
+from dgorl.io.dates import date_suffix
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
@@ -59,7 +61,21 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
             peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
             views[name] = RobotView(peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors)
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
-    return snapshot(f"Team {state['team']}", names, views, describe_reporting(state["robots"]), remarks(state))
+    now = watcher.now()
+    stalled = [
+        name
+        for name, seen in watcher.watch.robots.items()
+        if seen.live(now) and seen.bulletin and seen.bulletin.stalled
+    ]
+    return snapshot(
+        f"Team {state['team']}",
+        names,
+        views,
+        describe_reporting(state["robots"]),
+        remarks(state),
+        stalled=stalled,
+        silent_radios=state["silent_radios"],
+    )
 
 
 @contextmanager
@@ -83,8 +99,12 @@ def serve_replay(
                         ego: RobotView(estimate, anchors=anchors if ego == WORLD else None)
                         for ego, estimate in tick.estimates.items()
                     }
-                    stalls = [f"{ego}: {STALLED}" for ego, estimate in tick.estimates.items() if estimate.stalled]
-                    page.show(snapshot(title, robots, views, f"{tick.stamp:.1f} s of the log", stalls))
+                    stalled = [ego for ego, estimate in tick.estimates.items() if estimate.stalled]
+                    faults = outages_in(tick)
+                    warnings = [*(f"{ego}: {STALLED}" for ego in stalled), *(fault.what for fault in faults)]
+                    silent = [fault.robot for fault in faults]
+                    when = f"{tick.stamp:.1f} s of the log{date_suffix(tick.stamp)}"
+                    page.show(snapshot(title, robots, views, when, warnings, stalled=stalled, silent_radios=silent))
                 yield tick
 
         yield show_and_yield()

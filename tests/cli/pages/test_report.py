@@ -193,7 +193,7 @@ def test_the_report_can_be_printed(page: Page) -> None:
 
 
 def test_a_log_without_faults_has_no_list_of_them(page: Page) -> None:
-    assert page.locator("#faults-section").is_hidden()
+    assert page.locator("#warnings-section").is_hidden()
 
 
 MARKUP = "<img src=x onerror=alert(1)>{{data}}"
@@ -234,7 +234,7 @@ def test_a_smoothed_run_shows_its_trajectories_beside_the_other_methods(unusual:
 
 
 def test_sensor_faults_are_listed(unusual: Page) -> None:
-    assert re.search(r"r1: since t = 0\.\d s, the gyro reports deg/s", text(unusual, "#faults"))
+    assert re.search(r"r1: since t = 0\.\d s, the gyro reports deg/s", text(unusual, "#warnings"))
 
 
 @pytest.mark.slow

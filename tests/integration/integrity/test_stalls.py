@@ -142,7 +142,7 @@ def test_the_report_shows_a_stall():
     assert [
         data["pairs"]["r1"][peer]["stalled"][data["t"].index(END - 1 - data["start"])] for peer in ("r2", "r3")
     ] == ["1", "0"]
-    assert any("r2 was stalled from" in note for note in data["calibration"]["notes"])
+    assert any("r2 was stalled from" in note for note in data["warnings"])
 
 
 @pytest.mark.long

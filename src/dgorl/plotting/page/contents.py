@@ -15,11 +15,13 @@ from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormatio
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
-from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry
-from dgorl.evaluation.stalls import describe_stalls, find_stalls
+from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry
+from dgorl.evaluation.stalls import describe_stalls
+from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import team_view
+from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
 from dgorl.plotting.sensors import panel_labels, parameter_series
 from dgorl.plotting.style import OUTLIER_SIGMA, ROBOTS, STATUSES, colors_of, has_heading, on_dark
 from dgorl.se2 import Array
@@ -30,8 +32,6 @@ MAX_CANDIDATES = 5
 """Number of candidate poses shown for an ambiguous peer."""
 MAX_SERIES = 40
 """The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
-MAX_SILENCE_S = 3.0
-"""If a live robot reports nothing for more than this many seconds, its peers are shown as isolated."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
 STATUS_DIGITS = {status: str(digit) for digit, status in enumerate(Status)}
 
@@ -53,8 +53,11 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
     stamps = {ego: next((record.t for record in peers.values()), records.stamps) for ego, peers in pairs.items()}
     longest = max(stamps.values(), key=len)
     stride = max(-(-sum(map(len, pairs.values())) * len(longest) // MAX_SAMPLES), 1)
-    t, start = longest[::stride], float(longest[0])
-    rows = {ego: _latest_rows(own, t) for ego, own in stamps.items()}
+    silence_s = longest_silence(summary.get("configuration", {}).get("period", 0.0))
+    t = time_axis(stamps.values(), stride, silence_s)
+    start = float(t[0])
+    common_rows = _latest_rows(records.stamps, t, silence_s)
+    rows = {ego: _latest_rows(own, t, silence_s) for ego, own in stamps.items()}
     messages: dict[tuple[str, str], int] = {SILENCE_MESSAGE: 0}
     edges = records.links or [()] * len(records.formations)
     link_states: Sequence[Mapping[tuple[str, str], LinkState]] = records.link_states or [{}] * len(records.formations)
@@ -64,11 +67,15 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
         "statuses": status_palette(),
         "start": start,
         "stride": stride,
+        "zones": encode_zones(t),
+        "incidents": sanitize(encode_incidents(summary, start, float(t[-1]))),
+        "warnings": sanitize(_list_warnings(summary)),
+        "reported": {ego: "".join("01"[row >= 0] for row in own.tolist()) for ego, own in rows.items()},
         "t": column(t - start),
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
         "trajectories": {
-            method: {robot: _columns(positions[::stride]) for robot, positions in each.items()}
+            method: {robot: _columns(_take(positions, common_rows)) for robot, positions in each.items()}
             for method, each in records.trajectories.items()
         },
         "pairs": {
@@ -88,10 +95,26 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
     }
 
 
-def _latest_rows(stamps: Array, t: Array) -> Rows:
+def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
+    """Return the sentences for the top of the page."""
+    beacons = summary.get("configuration", {}).get("beacons", ())
+    found = [
+        *describe_stalls(summary.get("stalls", {})),
+        *describe_suspicions(summary.get("faulty", {}), beacons),
+        *describe_late_ranges(summary.get("calibration", ())),
+        *((each["what"], each["advice"]) for each in summary.get("diagnosis", ())),
+    ]
+    return [
+        *(f"Fault: {fault['what']}. To fix it, {fault['advice']}." for fault in summary.get("faults", ())),
+        *(f"Warning: {'; '.join(filter(None, clauses))}." for clauses in found),
+        *(f"Warning: {what}." for what in summary.get("wrong_settings", ())),
+    ]
+
+
+def _latest_rows(stamps: Array, t: Array, silence_s: float) -> Rows:
     """Return the index of the latest timestamp at or before each time in ``t``, or -1 if there is no recent one."""
     rows = np.searchsorted(stamps, t + 1e-6, side="right") - 1
-    rows[(rows >= 0) & (t - stamps[rows] > MAX_SILENCE_S)] = -1
+    rows[(rows >= 0) & (t - stamps[rows] > silence_s)] = -1
     return rows
 
 
@@ -276,8 +299,6 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
     last = records.calibrations[-1:]
     notes = [note for c in last for note in describe_odometry(c.odometry)]
-    notes += [f"Warning: {what}; {advice}." for c in last for what, advice in describe_late_ranges(as_rows(c))]
-    notes += [f"Warning: {what}." for what, _ in describe_stalls(find_stalls(records.pairs.values()))]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,

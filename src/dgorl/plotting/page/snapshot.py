@@ -35,13 +35,23 @@ class RobotView:
 
 
 def snapshot(
-    title: str, robots: Sequence[str], views: Mapping[str, RobotView], summary: str, warnings: Iterable[str] = ()
+    title: str,
+    robots: Sequence[str],
+    views: Mapping[str, RobotView],
+    summary: str,
+    warnings: Iterable[str] = (),
+    *,
+    stalled: Iterable[str] = (),
+    silent_radios: Iterable[str] = (),
 ) -> dict[str, Any]:
     """Return everything that the live page shows. ``summary`` is the line of text below the title."""
+    incidents = [{"robot": name, "label": "stalled"} for name in stalled]
+    incidents += [{"robot": name, "label": "radio fault"} for name in silent_radios]
     return {
         "title": sanitize(title),
         "summary": sanitize(summary),
         "warnings": [sanitize(line) for line in warnings],
+        "incidents": sanitize(incidents),
         "robots": list(robots),
         "colors": palette(robots),
         "statuses": status_palette(),

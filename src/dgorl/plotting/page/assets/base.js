@@ -122,3 +122,9 @@ function showLegend(holder, entries) {
       element("span", { title }, element("i", { className: symbol, tint: color }), label)),
   );
 }
+
+/** List warnings at the top of the page. */
+function showWarnings(lines) {
+  $("warnings-section").hidden = !lines.length;
+  $("warnings").replaceChildren(...lines.map((line) => element("p", {}, line)));
+}

@@ -4,9 +4,9 @@
 const [AMBIGUOUS, POSITION, TRACKED] = ["1", "3", "4"];
 
 class TimeCharts {
-  /** `end` is the duration of the recording in seconds. `onSeek` receives the time that is clicked. */
-  constructor(end, onSeek) {
-    Object.assign(this, { end: Math.max(end, 1), onSeek, figures: [], playheads: [] });
+  /** `end` is the duration of the recording in seconds. `onSeek` receives the time that is clicked. `timeOfDay` labels the axis, if given. */
+  constructor(end, onSeek, timeOfDay) {
+    Object.assign(this, { end: Math.max(end, 1), onSeek, timeOfDay, figures: [], playheads: [] });
   }
 
   /** Create a chart in `holder`. Without a `top`, its vertical range follows the data. */
@@ -19,6 +19,8 @@ class TimeCharts {
       toolbar_location: null, sizing_mode: "stretch_both", min_border_right: 8, min_border_left: 44, y_axis_label: label,
     });
     figure.xaxes[0].formatter = new PrintfTickFormatter({ format: "%g s" });
+    // The page's security policy forbids the code evaluation that CustomJSTickFormatter needs.
+    if (this.timeOfDay) figure.xaxes[0].formatter.doFormat = (ticks) => ticks.map(this.timeOfDay);
     figure.yaxes[0].ticker.desired_num_ticks = 4;
     const playhead = new Span({ location: 0, dimension: "height", line_width: 1.5, line_color: cssColor("accent") });
     figure.add_layout(playhead);
@@ -58,6 +60,15 @@ function runs(t, values, end = t.at(-1)) {
   return found;
 }
 
+/** Return the latest of `values` at each time in `t`, or null before the first. `samples` holds their times as {t}. */
+function resample(samples, values, t) {
+  let latest = -1;
+  return t.map((time) => {
+    while (samples[latest + 1]?.t <= time) latest++;
+    return values[latest] ?? null;
+  });
+}
+
 /** The position or heading error of one pair, with its 95 % bound. The background shows every status except `tracked`. */
 class ErrorChart {
   constructor(charts, holder, label, isSigned) {
@@ -85,7 +96,7 @@ class ErrorChart {
     const top = 1.12 * visible.reduce((a, b) => Math.max(a, b), 0) || 1;
     const bottom = this.isSigned ? -top : 0;
     this.figure.y_range.setv({ start: bottom, end: top });
-    this.background.setRows(runs(t, status).filter(({ value }) => value !== TRACKED).map((run) => ({ ...run, bottom, top, color: themed(statusColors[run.value]) })));
+    this.background.setRows(runs(t, status).filter(({ value }) => value !== null && value !== TRACKED).map((run) => ({ ...run, bottom, top, color: themed(statusColors[run.value]) })));
     const only = (column, include) => column.map((value, k) => (include(k) ? value : NaN));
     const upper = only(bounds, isUnambiguous);
     this.bound.setColumns(t, upper.map((value) => -value), upper);

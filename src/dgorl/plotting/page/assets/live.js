@@ -63,8 +63,7 @@ class LivePage {
     $("title").textContent = snapshot.title;
     $("summary").textContent = snapshot.summary;
     for (const span of document.querySelectorAll(".ego")) span.textContent = ego ?? "…";
-    $("warnings-section").hidden = !snapshot.warnings.length;
-    $("warnings").replaceChildren(...snapshot.warnings.map((line) => element("p", {}, line)));
+    showWarnings(snapshot.warnings);
     if (!view) return;
     const names = Object.keys(snapshot.egos);
     const links = Object.entries(view.losses).map(([from, fraction]) => ({ from, to: ego, state: lossState(fraction) }));
@@ -80,7 +79,7 @@ class LivePage {
     $("clock").textContent = view.silence;
     $("map").classList.remove("late");
     // The agent of a tag reports in the world frame, where it is one of the peers.
-    this.map.draw({ ego: view.anchors ? "world" : ego, late: view.silence !== "", pose: view.pose, peers: view.peers, beacons: view.anchors, links, trails: this.trails.get(ego).lines() });
+    this.map.draw({ ego: view.anchors ? "world" : ego, late: view.silence !== "", pose: view.pose, peers: view.peers, beacons: view.anchors, incidents: snapshot.incidents, links, trails: this.trails.get(ego).lines() });
     this.list.draw(view.peers);
     this.fit(view);
     this.showDetails(snapshot.egos);

@@ -10,6 +10,7 @@
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
 //   beacons    name -> position in the map frame, for those that are not peers
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
+//   incidents  a list of {robot, label} for the current stalls and faults
 // A candidate is {probability, pose, ellipse, has_heading}. An ellipse is [major semi-axis, minor semi-axis, direction].
 
 const MAX_ELLIPSE_M = 40; // A larger ellipse would hide the rest of the map.
@@ -54,6 +55,7 @@ class TeamMap {
     this.headings = new Table("x", "y", "angle", "color", "alpha");
     this.robots = new Table("x", "y", "color", "inside", "alpha", "size", "marker", "name");
     this.labels = new Table("x", "y", "text", "color", "halo");
+    this.incidents = new Table("x", "y", "text", "color");
     const stroke = { line_color: field("color"), line_alpha: field("alpha") };
     figure.quad(field("left"), field("right"), field("bottom"), field("top"), {
       source: this.obstacles.source, fill_color: field("color"), fill_alpha: 0.6, line_color: field("color"),
@@ -80,6 +82,8 @@ class TeamMap {
     // The first pass draws a halo, which keeps a label readable on top of lines.
     figure.text(field("x"), field("y"), field("text"), { ...label, text_outline_color: field("halo"), text_outline_width: 4 });
     figure.text(field("x"), field("y"), field("text"), label);
+    figure.scatter(field("x"), field("y"), { source: this.incidents.source, size: 30, fill_color: null, line_color: field("color"), line_width: 2 });
+    figure.text(field("x"), field("y"), field("text"), { ...label, source: this.incidents.source, x_offset: 0, y_offset: 18, text_align: "center", text_baseline: "top" });
     const { selected } = this.robots.source;
     selected.properties.indices.change.connect(() => {
       if (!selected.indices.length) return;
@@ -177,6 +181,10 @@ class TeamMap {
     this.links.setRows(scene.links.filter(({ from, to }) => positions.has(from) && positions.has(to)).map(({ from, to, state }) => {
       const [[x0, y0], [x1, y1]] = [positions.get(from), positions.get(to)];
       return { x0, y0, x1, y1, color: cssColor(LINK_STYLES[state].color), dash: LINK_STYLES[state].symbol };
+    }));
+    this.incidents.setRows([...positions].flatMap(([name, [x, y]]) => {
+      const own = (scene.incidents ?? []).filter(({ robot }) => robot === name);
+      return own.length ? [{ x, y, text: own.map(({ label }) => label).join(", "), color: cssColor("bad") }] : [];
     }));
     this.ellipses.setRows(ellipses);
     this.headings.setRows(headings);

@@ -48,10 +48,10 @@ class Report {
   /** Create the charts one at a time, so that the map can be used in the meantime. */
   async createCharts() {
     const { checkpoints, pairs } = this.data;
-    const charts = (this.charts = new TimeCharts(this.end, (t) => this.seek(this.indexAt(t))));
+    const charts = (this.charts = new TimeCharts(this.end, (t) => this.seek(this.indexAt(t)), this.data.zones.length ? (t) => this.dateAt(t).split(" ")[1] : null));
     const peerCount = Math.max(...this.egos.map((ego) => Object.keys(pairs[ego]).length), 1);
     await nextPaint();
-    this.statusChart = new StateChart(charts, $("statuses"), peerCount);
+    this.statusChart = new StateChart(charts, $("statuses"), peerCount + this.incidentRows().length);
     this.drawStatuses();
     await nextPaint();
     if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.linkHistory(ego).size + this.tagLinkHistory(ego).size), 1));
@@ -89,9 +89,9 @@ class Report {
     const counted = (count, noun) => (count ? `${count} ${noun}${count === 1 ? "" : "s"}` : "");
     const team = summary.robots?.length === 0 ? "tags among beacons"
       : [counted(robots.length - this.tags.size, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
-    $("about").textContent = [team, duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
+    $("about").textContent = [team, this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary);
-    showFaults(summary.faults ?? []);
+    showWarnings(this.data.warnings);
     showTrajectories(this.data.trajectories, this.data.colors);
     onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));
     showClaims(summary.claims);
@@ -153,6 +153,7 @@ class Report {
   indexAt(t) {
     const after = this.data.t.findIndex((time) => time >= t);
     if (after < 0) return this.data.t.length - 1;
+    if (t < this.data.t[after] && this.data.reported[this.ego][after - 1] === "0") return after - 1; // The time lies in a gap.
     return after > 0 && t - this.data.t[after - 1] < this.data.t[after] - t ? after - 1 : after;
   }
 
@@ -221,12 +222,37 @@ class Report {
     this.drawCalibration();
   }
 
+  /** Return the date, time of day and zone of a time on the axis, or "" if the log is not in Unix time. */
+  dateAt(t) {
+    const { zones, start } = this.data;
+    const zone = zones.findLast((each) => each.t <= t) ?? zones[0];
+    if (!zone) return "";
+    return `${new Date(1000 * (start + t + zone.offset)).toISOString().slice(0, 19).replace("T", " ")} ${zone.name}`;
+  }
+
+  /** Return the values of all updates, with null wherever the ego reported nothing. */
+  withGaps(values) {
+    return [...values].map((value, k) => (this.data.reported[this.ego][k] === "1" ? value : null));
+  }
+
+  /** Return one row of the status chart for each robot and kind of stall or fault. */
+  incidentRows() {
+    const rows = new Map();
+    const color = cssColor("bad");
+    for (const { robot, label: kind, left, right } of this.data.incidents) {
+      const label = `${robot}: ${kind}`;
+      if (!rows.has(label)) rows.set(label, { label, color, bars: [] });
+      rows.get(label).bars.push({ left, right, color });
+    }
+    return [...rows.values()];
+  }
+
   drawStatuses() {
     const { t, colors, pairs, statuses } = this.data;
     this.statusChart?.draw(Object.entries(pairs[this.ego]).map(([label, { status }]) => ({
       label, color: themed(colors[label]),
-      bars: runs(t, status).map((run) => ({ ...run, color: themed(this.statusColors[run.value]) })),
-    })));
+      bars: runs(t, this.withGaps(status)).filter(({ value }) => value !== null).map((run) => ({ ...run, color: themed(this.statusColors[run.value]) })),
+    })).concat(this.incidentRows()));
     showLegend($("status-legend"), Object.entries(statuses).map(([label, color]) => ({ symbol: "swatch", color: themed(color), label, title: STATUS_MEANINGS[label] })));
   }
 
@@ -262,7 +288,7 @@ class Report {
   drawLinks() {
     if (!this.linkChart) return;
     const { checkpoints, colors, robots } = this.data;
-    const bars = (times, history) => runs(times.map(({ t }) => t), history, this.end).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) }));
+    const bars = (times, history) => runs(this.data.t, this.withGaps(resample(times, history, this.data.t))).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) }));
     const states = this.linkHistory(this.ego);
     this.linkChart.draw([
       ...robots.filter((peer) => states.has(peer)).map((peer) => ({ label: `${this.ego} – ${peer}`, color: themed(colors[peer]), bars: bars(checkpoints, states.get(peer)) })),
@@ -276,8 +302,8 @@ class Report {
     const pair = pairs[this.ego][this.peer];
     if (!pair) return;
     $("heading-section").hidden = pair.is_tag;
-    this.positionChart?.draw(t, pair.status, pair.position_error, pair.ellipse[0], this.statusColors);
-    this.headingChart?.draw(t, pair.status, pair.heading_error, pair.heading_bound, this.statusColors);
+    this.positionChart?.draw(t, this.withGaps(pair.status), pair.position_error, pair.ellipse[0], this.statusColors);
+    this.headingChart?.draw(t, this.withGaps(pair.status), pair.heading_error, pair.heading_bound, this.statusColors);
     const hasTruth = pair.position_error.some((value) => value != null);
     const entries = [{ color: cssColor("bound"), label: hasTruth ? "estimated 95 % bound" : "estimated 95 % bound (the true error needs ground truth)" }];
     if (hasTruth) entries.unshift({ color: cssColor("ink"), label: "true error" });
@@ -394,12 +420,13 @@ class Report {
     const showsTruth = !view.is_body_frame && hasPose;
     const truth = showsTruth ? Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])) : {};
     $("frame").textContent = hasPose ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
-    this.map.draw({ ego, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: [...this.linksAt(t), ...this.tagLinksAt(t)] });
+    const incidents = data.incidents.filter(({ left, right }) => left <= t && t <= right);
+    this.map.draw({ ego, incidents, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: [...this.linksAt(t), ...this.tagLinksAt(t)] });
     this.list.draw(peers, this.peer);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
-    $("now").textContent = `${t.toFixed(1)} s`;
-    $("clock").textContent = `at ${t.toFixed(1)} s`;
+    $("now").textContent = this.dateAt(t).slice("YYYY-MM-DD ".length) || `${t.toFixed(1)} s`;
+    $("clock").textContent = `at ${this.dateAt(t) || `${t.toFixed(1)} s`}`;
   }
 
   trails() {

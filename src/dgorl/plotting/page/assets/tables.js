@@ -58,11 +58,6 @@ function showLosses(summary, losses, robots) {
   if (checks) $("checks").textContent = `At the end, the robots held ${equal(checks.equal_data)} measurements${checks.equal_estimates == null ? "" : ` and computed ${equal(checks.equal_estimates)} estimates`}.`;
 }
 
-function showFaults(faults) {
-  $("faults-section").hidden = !faults.length;
-  $("faults").replaceChildren(...faults.map(({ what, advice }) => element("p", {}, `${what}. To fix it, ${advice}.`)));
-}
-
 /** Show the table of the paper's claims. The first row holds the column headers. */
 function showClaims(claims) {
   if (!claims) return;
