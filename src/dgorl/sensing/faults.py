@@ -33,6 +33,11 @@ class SensorFault:
         return f"{self.robot}: since {since}, the {self.sensor} {self.symptom}; {self.action}"
 
     @property
+    def is_silence(self) -> bool:
+        """Whether this is a silent radio, which every robot reports, and not only its owner."""
+        return self.symptom == SILENT
+
+    @property
     def kind(self) -> tuple[str, str, str]:
         """Identifies the fault while its figures change, so that it is logged only once."""
         return self.robot, self.sensor, self.advice

@@ -53,8 +53,8 @@ class Radios:
     def reach_of(self, name: str) -> float:
         """Return the distance in meters within which a radio is expected to have ranges."""
         longest = self.by_name[name].longest_m
-        reach = max(SILENCE.reach_share * longest, min(longest + SILENCE.near_margin_m, SILENCE.near_m))
-        if not self.losses_m:
+        reach = max(SILENCE.reach_share * longest, SILENCE.near_m)
+        if len(self.losses_m) < SILENCE.fewest_losses:
             return reach
         lower_quartile = sorted(self.losses_m)[len(self.losses_m) // 4]
         return min(reach, SILENCE.reach_share * lower_quartile)
@@ -117,11 +117,13 @@ def _read_interval(
 
 def _lost_links(previous: Radios, heard: Mapping[str, Radio], now: float) -> Iterator[float]:
     """Yield the last range of each link that has just ended although both of its radios still work."""
-    for name, radio in heard.items():
+    # A radio that fails early in the interval has reached only some partners, which says nothing about its reach.
+    working = {name: radio for name, radio in heard.items() if radio.heard_at > now - CHECKPOINT_INTERVAL / 2}
+    for name, radio in working.items():
         before = previous.by_name.get(name, _UNHEARD)
         if before.heard_at > now - 2 * CHECKPOINT_INTERVAL:
             for partner, meters in before.partners.items():
-                if name < partner and partner in heard and partner not in radio.partners:
+                if name < partner and partner in working and partner not in radio.partners:
                     yield meters
 
 

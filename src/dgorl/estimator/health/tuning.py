@@ -48,9 +48,9 @@ class SilenceTuning:
     reach_share: float = 0.7
     """Ranges are expected up to this share of the distance at which links end, because they fade gradually."""
     near_m: float = 8.0
-    """Up to this distance, the longest range shows the size of the team rather than the limit of its radios."""
-    near_margin_m: float = 1.0
-    """Such a team's reach exceeds its longest range by this much, so that a fixed formation is within reach."""
+    """Radios reach this far unless lost links show otherwise. A compact team never measures their real limit."""
+    fewest_losses: int = 4
+    """Fewer lost links do not shorten the reach, because one passing obstacle can cause them."""
     remembered_losses: int = 16
     """The reach follows this many lost links, so that it adapts when the team moves to another area."""
     shortest_baseline_m: float = 1.0

@@ -38,7 +38,6 @@ from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.sensing.corrections import describe_unknown_names
-from dgorl.sensing.faults import RADIO
 from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
@@ -483,7 +482,7 @@ class Agent:
         links, self._link_states = self._link_states or {}, None
         if is_watched(self.transport):
             head = self._telemetry.head(now)
-            silent = [fault.robot for fault in report.faults if fault.sensor == RADIO]
+            silent = [fault.robot for fault in report.faults if fault.is_silence]
             details = write_details(
                 head, report.peers, links, self._signer, is_stalled=report.stalled, silent_radios=silent
             )

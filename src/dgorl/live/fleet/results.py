@@ -25,6 +25,7 @@ from dgorl.protocol.journal.recompute import names_by_epoch, recompute
 from dgorl.protocol.journal.schema import data_column
 from dgorl.replay import Tick
 from dgorl.se2 import Array
+from dgorl.sensing.faults import SensorFault
 
 LOSSES_EVERY = 5.0
 
@@ -59,6 +60,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     tick_s: dict[str, Array] = {}
     team_poses: dict[str, Mapping[float, TeamPose]] = {}
     stamps: list[Array] = []
+    outages: dict[SensorFault, float] = {}
     calibrations: list[tuple[TeamCalibration, ...]] = [()]
     for robot, own_reports in _counted(fleet, reports).items():
         own = collect((_tick(report, fleet.pace(robot)) for report in own_reports), fleet.log.truth)
@@ -67,6 +69,8 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         tick_s |= own.tick_s
         team_poses |= own.team_poses
         stamps.append(own.stamps)
+        for fault, until in own.outages.items():
+            outages[fault] = max(until, outages.get(fault, until))
         calibrations.append(own.calibrations)
     if not stamps:
         raise DgorlError(f"{fleet.folder}: no agent produced an estimate; see the *.log files there")
@@ -85,6 +89,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         calibrations=known,
         exchanges=exchanges,
         team_poses=team_poses,
+        outages=outages,
     )
 
 
@@ -177,7 +182,8 @@ def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str,
 
 def _tick(report: Report, pace: RecordingClock) -> Tick:
     stamp = pace.to_recording(report.stamp)
-    estimate = _estimate(report, stamp)
+    silent = tuple(fault for fault in report.faults if fault.is_silence)
+    estimate = replace(_estimate(report, stamp), faults=silent)
     if (own_reports := report.calibration) is not None:
         known = TeamCalibration(pace.to_recording(own_reports.stamp), own_reports.parameters, own_reports.noise)
         estimate = replace(estimate, calibration=known)

@@ -207,7 +207,7 @@ def status(
     sensors = [
         {
             "level": WARN,
-            "name": f"dgorl/{report.robot}/sensors/{_sensor_name(fault, report.robot)}",
+            "name": f"dgorl/{report.robot}/sensors/{_sensor_name(fault)}",
             "message": printable(fault.what),
             "hardware_id": fault.robot,
             "values": _key_values(since=f"{fault.since:.1f}", action=fault.action, advice=fault.advice),
@@ -217,9 +217,9 @@ def status(
     return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
 
 
-def _sensor_name(fault: SensorFault, robot: str) -> str:
+def _sensor_name(fault: SensorFault) -> str:
     """Return a name that is unique in a robot's status, which also lists the silent radios of other devices."""
-    return f"{RADIO}/{fault.robot}" if fault.sensor == RADIO and fault.robot != robot else fault.sensor
+    return f"{RADIO}/{fault.robot}" if fault.is_silence else fault.sensor
 
 
 def _frame_values(own: OwnPose | None) -> dict[str, object]:
