@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, islice
 from math import ceil, floor
 from pathlib import Path
 from typing import Any, Literal, NoReturn
@@ -27,6 +27,7 @@ from dgorl.localizer import Team
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
+from dgorl.logs.time_span import TimeSpan
 from dgorl.measurements import (
     WORLD,
     ClockKey,
@@ -82,7 +83,10 @@ class Replay:
         self.pauses: tuple[tuple[float, float], ...] = ()
         """The skipped pauses, each as the times of the last measurement before it and the first one after it."""
         self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator in estimators.OURS else ())
+        self._span = TimeSpan()
+        self._times: Iterable[float]
         if log.live is not None:
+            self._times = (step.now for step in log.live.steps)
             self._count, self._steps = len(log.live.steps), iter(log.live.steps)
         else:
             stamps = known_times(log.measurements)
@@ -92,6 +96,7 @@ class Replay:
             size_limits.REPLAY_UPDATES.check(self._count, log.path, "raise `period`, or split the log")
             self.pauses = tuple(pauses)
             priors = known_starts(log, configuration.tags) if initial == "known" else []
+            self._times = (index * period for index in chain(*spans))
             times = (index * period for index in chain(*spans))
             measurements, known = [*priors, *log.measurements], np.append(known_times(priors), stamps)
             self._steps = _steps_at(measurements, known, times, self._slow_steps)
@@ -109,6 +114,17 @@ class Replay:
         """The checkpoint behind the first ego's latest update, or None for a baseline or for estimated clocks."""
         team = self._teams[0][0]
         return team.checkpoint if isinstance(team, Team) else None
+
+    def restrict(self, span: TimeSpan) -> None:
+        """Yield only the updates in a span. Call this at most once, before iterating.
+
+        Earlier updates are computed and dropped, so that the estimates equal those of the whole replay.
+        """
+        wanted = [number for number, now in enumerate(self._times, 1) if now in span]
+        self._span = span
+        self._count = len(wanted)
+        self._steps = islice(self._steps, max(wanted, default=0))
+        self.pauses = tuple((start, end) for start, end in self.pauses if start < span.end and end > span.start)
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("a replay cannot be copied or pickled; copy its log instead, or its updates as list(ticks)")
@@ -149,7 +165,8 @@ class Replay:
                     began = time.process_time()
                     estimates[ego] = team.view(ego, state, now).of_team(() if ego == WORLD else self.robots)
                     cpu_s[ego] = shared_s + time.process_time() - began
-            yield Tick(now, estimates, cpu_s, exchanges)
+            if step.now in self._span:
+                yield Tick(now, estimates, cpu_s, exchanges)
 
     def _make(self, configuration: Configuration, around: str | None, beside: TeamEstimator | None) -> TeamEstimator:
         """Create an estimator for the whole team, or only for the neighborhood of the robot ``around``.

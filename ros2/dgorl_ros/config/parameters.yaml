@@ -12,4 +12,5 @@
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second
     sync: full
+    journal_limit: 256
     log_level: info

@@ -26,6 +26,8 @@ _NO_HINT = ""
 Endpoint = Annotated[Optional[str], arg(metavar="ENDPOINT", help_behavior_hint=_NO_HINT)]  # noqa: UP045
 Seconds = Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint=_NO_HINT)]  # noqa: UP045
 Folder = Annotated[Optional[Path], arg(metavar="DIR", help_behavior_hint=_NO_HINT)]  # noqa: UP045
+FromTime = Annotated[str | None, arg(name="from", metavar="TIME", help_behavior_hint="")]
+UntilTime = Annotated[str | None, arg(metavar="TIME", help_behavior_hint="")]
 File = Annotated[Optional[Path], arg(metavar="FILE", help_behavior_hint=_NO_HINT)]  # noqa: UP045
 OutFolder = Annotated[Path | None, arg(metavar="DIR", help_behavior_hint=_NO_HINT, aliases=("-o",))]
 OutFile = Annotated[Path | None, arg(metavar="FILE", help_behavior_hint=_NO_HINT, aliases=("-o",))]

@@ -42,6 +42,7 @@ from dgorl.io.text import json_line
 from dgorl.logs.account import account_of
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log, measured_in
+from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
@@ -84,6 +85,8 @@ class Session:
     """Whether the results come from smoothing the whole log instead of from its replay."""
     may_have_mistakes: bool = True
     """Whether a poor result is a reason to check the log. The simulated log of the demo has no mistakes."""
+    span: TimeSpan | None = None
+    """The part of the log for which results are wanted, or None for all of it."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -151,9 +154,10 @@ def _diagnose(log: Log, configuration: Configuration) -> list[dict[str, Any]]:
     ]
 
 
-def localize_log(log: Log, configuration: Configuration, errors: Console) -> Records:
+def localize_log(log: Log, configuration: Configuration, errors: Console, span: TimeSpan | None = None) -> Records:
     """Return every robot's estimates for a log with unknown initial poses. A terminal shows a progress bar."""
     ticks = replay(log, configuration, initial="unknown")
+    _restrict(ticks, span)
     _check_result_size(log, ticks)
     return collect(_with_progress(ticks, len(ticks), errors), log.truth)
 
@@ -228,6 +232,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             f"{log.path}: there is nothing to localize, because the log is shorter than one update period "
             f"({configuration.period} s)"
         )
+    _restrict(ticks, session.span)
     _check_result_size(log, ticks)
     about = describe_input(log, configuration, session.initial) | {"estimator": session.estimator}
     if len(session.paths) > 1:
@@ -241,6 +246,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
     planned += smoothed_files(log.robots) if smoother else []
     figures: list[Path] = []
+    shown_log = crop(log, session.span)
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
     writing = output_folder(session.out, RESULTS, planned=planned, earlier=unrecorded_results, retain=["live/*"])
     with gc_frozen(), writing as folder, _with_live_view(ticks, session) as shown:
@@ -252,12 +258,12 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         if configuration.clock == "shared":
-            records = with_tag_readings(records, log.measurements, corrected)
+            records = with_tag_readings(records, shown_log.measurements, corrected)
         if session.may_have_mistakes and session.estimator in OURS and _is_poor(records, configuration):
-            about["diagnosis"] = _diagnose(session.log, configuration)
+            about["diagnosis"] = _diagnose(crop(session.log, session.span), configuration)
         with show_activity("writing results", errors):
             summary = output.write(
-                records, configuration, about, folder, count_recorded(log.measurements), session.log.settings()
+                records, configuration, about, folder, count_recorded(shown_log.measurements), session.log.settings()
             )
             if session.with_report:
                 figures = draw_figures(records, configuration, folder, errors)
@@ -276,6 +282,13 @@ def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Pa
         collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live), outages=live.outages
     )
     return records, summarize_smoothing(smoothed, live) | {"cpu_s": time.process_time() - began}
+
+
+def _restrict(ticks: Replay, span: TimeSpan | None) -> None:
+    if span is not None:
+        ticks.restrict(span)
+        if not len(ticks):
+            raise DgorlError("command line: no update lies between --from and --until; choose a longer time")
 
 
 def _check_result_size(log: Log, ticks: Replay) -> None:

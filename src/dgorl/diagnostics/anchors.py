@@ -26,6 +26,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.sensors.height import Heights, heights_of
 from dgorl.estimator.sensors.odometry import top_speed
+from dgorl.io.dates import date_suffix
 from dgorl.io.text import brief
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.log import Log
@@ -189,7 +190,8 @@ def _judge_worst_period(rounds: Rounds, configuration: Configuration) -> Finding
     is_passing = end <= len(order) - _LEAST_ROUNDS
     if is_passing and (repair is None or (repair.mistake is _Mistake.EXCESS and repair.fit.excess > 0.0)):
         return None  # Obstacles come and go.
-    what = f"from t = {period.stamps[0]:.0f} to {period.stamps[-1]:.0f} s, {finding.what}"
+    what = f"from t = {period.stamps[0]:.0f} to {period.stamps[-1]:.0f} s"
+    what += f"{date_suffix(period.stamps[0], period.stamps[-1])}, {finding.what}"
     return warning(
         AREA, what, "see whether an anchor was moved or blocked; if it was moved, measure it and split the log"
     )

@@ -10,6 +10,7 @@ from dgorl.configuration import Motion
 from dgorl.diagnostics.findings import Finding, note, warning
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.measurements import Movement
 
@@ -52,4 +53,5 @@ def describe_gaps(robot: str, gaps: Sequence[Gap], motion: Motion) -> Iterator[F
 def _summarize(robot: str, gaps: Sequence[Gap]) -> str:
     longest = max(gaps)
     what = f"{robot}: the odometry has {counted(len(gaps), 'gap')} of more than {MAX_ODOMETRY_GAP_S:g} s"
-    return f"{what}; the longest lasts {longest.length:.1f} s from t = {longest.start:.12g} s"
+    start = f"t = {longest.start:.12g} s{date_suffix(longest.start)}"
+    return f"{what}; the longest lasts {longest.length:.1f} s from {start}"

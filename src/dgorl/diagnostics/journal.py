@@ -18,9 +18,11 @@ from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, w
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
+from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import journal_as_log
+from dgorl.logs.time_span import crop, find_span
 from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.journal import LIMIT
 from dgorl.protocol.journal.read import Contents, contents
@@ -31,11 +33,13 @@ MIN_FREE_BYTES = 2 * LIMIT
 """Less free disk space than this many bytes is reported as a problem."""
 
 
-def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
+def check_journal(
+    path: Path, config: Path | None = None, since: str | None = None, until: str | None = None
+) -> Iterator[Finding]:
     """Check a robot's journal for damage, content, installation mistakes and free disk space.
 
     The companion file, whose name ends in ``-mark``, is checked too. The settings in the YAML file ``config``
-    override those of the journal.
+    override those of the journal. ``since`` and ``until`` select the data to check, as ``--from`` and ``--until`` do.
     """
     if not path.is_file():
         yield problem(AREA, f"{path}: no such file", "the agent's first log line gives the path of its journal")
@@ -58,11 +62,16 @@ def check_journal(path: Path, config: Path | None = None) -> Iterator[Finding]:
     yield ok(AREA, f"{path}: journal of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
     yield from _updates(found)
     yield from _bundles(found)
-    yield from map(finding_of, found.faults)
-    if runs := [story for story in found.runs if story.ticks]:
+    runs = [story for story in found.runs if story.ticks]
+    span = None
+    if runs and (since, until) != (None, None):
+        span = find_span(journal_as_log(path, found), since, until)
+        runs = [story for story in runs if span and any(tick.now in span for tick in story.ticks)]
+    yield from (finding_of(fault) for fault in found.faults if span is None or fault.since <= span.end)
+    if runs:
         # Earlier settings may have had a mistake that the user has corrected since.
         latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))
-        log = journal_as_log(path, replace(found, runs=tuple(reversed(latest))))
+        log = crop(journal_as_log(path, replace(found, runs=tuple(reversed(latest)))), span)
         settings = log.settings(config)
         report = try_repairs(log, settings)
         yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
@@ -84,13 +93,13 @@ def _updates(found: Contents) -> Iterator[Finding]:
         what = f"its agent was started {counted(runs, 'time')} and never produced an estimate"
         yield problem(AREA, what, "the agent's log gives the reason; the journal holds nothing to replay")
         return
-    span = f"from {ticks[0]:.1f} to {ticks[-1]:.1f} s of its clock"
+    span = f"from {ticks[0]:.1f} to {ticks[-1]:.1f} s of its clock{date_suffix(ticks[0], ticks[-1])}"
     yield ok(AREA, f"{counted(len(ticks), 'estimate')} in {counted(runs, 'run')}, {span}")
     if found.dropped:
         yield ok(AREA, f"{found.dropped} older entries were dropped to save disk space")
     back = [a for a, b in pairwise(ticks) if b < a]
     if back:
-        what = f"its clock went back {counted(len(back), 'time')}, first at {back[0]:.1f} s"
+        what = f"its clock went back {counted(len(back), 'time')}, first at {back[0]:.1f} s{date_suffix(back[0])}"
         yield warning(AREA, what, "set the clock before the agent starts")
 
 

@@ -25,6 +25,7 @@ from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.account import KIDNAPPED, account_of
 from dgorl.logs.corrections import apply_corrections
@@ -87,7 +88,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     first, last = spans[0][0], spans[-1][1]
     names = log.robots or log.tags
     team = f"{counted(len(names), 'robot' if log.robots else 'tag')} ({', '.join(names)})"
-    yield ok(AREA, f"{log.path}: {team}, {last - first:.1f} s from t = {first:.12g} s")
+    yield ok(AREA, f"{log.path}: {team}, {last - first:.1f} s from t = {first:.12g} s{date_suffix(first)}")
     yield from _account(log)
     for robot, steps in odometry.items():
         if steps:
@@ -111,7 +112,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     if pauses and not _has_problem(clocks):
         start, end = max(pauses, key=lambda pause: pause[1] - pause[0])
         what = f"the recording has {counted(len(pauses), 'pause')}; the longest lasts {end - start:.0f} s"
-        yield ok(AREA, f"{what} from t = {start:.12g} s")
+        yield ok(AREA, f"{what} from t = {start:.12g} s{date_suffix(start)}")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     if (is_shared or log.live) and not is_unusable:
         yield from check_incidents(log, configuration, with_stalls=not report.mistakes)

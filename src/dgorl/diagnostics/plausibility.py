@@ -11,6 +11,7 @@ from dgorl.configuration import Configuration, Ranging
 from dgorl.diagnostics.findings import Finding, problem, warning
 from dgorl.diagnostics.repairs.streams import Link, measure_steps, split_into_links
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.io.dates import date_suffix
 from dgorl.logs.log import Log
 from dgorl.measurements import Bearing, Displacement, Movement, Range, Rssi
 from dgorl.se2 import Array
@@ -95,6 +96,7 @@ def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration) 
     where = np.flatnonzero(impossible)
     for j in where[:_MOST_LISTED]:
         what = f"{moved[j, 0]:.3g} m and {moved[j, 1]:.2g} rad in {duration[j]:.3g} s at t = {rows[j].start:.12g} s"
+        what += date_suffix(rows[j].start)
         more = f", and {len(where) - 1} more such rows" if len(where) > _MOST_LISTED and j == where[0] else ""
         advice = "the step is far above `motion.maximum_speed` or `maximum_turn_rate`, so it counts as unknown motion"
         yield warning(AREA, f"{robot}: the odometry has an impossible step of {what}{more}", advice)

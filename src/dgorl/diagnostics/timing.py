@@ -9,6 +9,7 @@ from statistics import median
 
 from dgorl.diagnostics.findings import Finding, Level, note, problem, warning
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.io.dates import date_suffix
 from dgorl.measurements import Measurement, Movement, Scalar, known_at
 from dgorl.sensing.kinds import robots_of
 
@@ -88,7 +89,8 @@ def _odometry_offsets(measured: ByRobot, odometry: Mapping[str, Sequence[Movemen
         begin, end = min(involved[robot]), max(involved[robot])
         if begin <= last + MAX_ODOMETRY_GAP_S and end >= first - MAX_ODOMETRY_GAP_S:
             if end > last + _TOLERANCE_S:
-                what = f"{robot}: its odometry ends at t = {last:.12g} s, {end - last:.0f} s before its measurements"
+                what = f"{robot}: its odometry ends at t = {last:.12g} s"
+                what += f"{date_suffix(last)}, {end - last:.0f} s before its measurements"
                 yield robot, warning(AREA, what, "check its driver and its clock; its heading is lost from then on")
             continue
         others = [span for name, span in spans.items() if name != robot] or [(begin, end)]

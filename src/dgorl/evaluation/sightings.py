@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import compress
 from pathlib import Path
 
 import numpy as np
@@ -11,6 +12,7 @@ from dgorl.evaluation.records import Records
 from dgorl.logs.columns import Column, Layout
 from dgorl.logs.convert.views import PeerSeries
 from dgorl.logs.table import read_table
+from dgorl.logs.time_span import TimeSpan
 
 COVARIANCE = ("var_xx", "var_xy", "var_xt", "var_xy", "var_yy", "var_yt", "var_xt", "var_yt", "var_tt")
 """The CSV columns of a 3x3 covariance matrix, in row-major order."""
@@ -33,6 +35,16 @@ def of_folder(folder: Path) -> list[PeerSeries]:
     if not files:
         raise DgorlError(f"{folder}: this folder holds no results of `dgorl run` (relative/EGO/PEER.csv is missing)")
     return [_read(file) for file in files if file.stem != "world"]
+
+
+def within(series: PeerSeries, span: TimeSpan) -> PeerSeries:
+    """Return the estimates in a span of time."""
+    kept = np.array([stamp in span for stamp in series.t], bool)
+    status = tuple(compress(series.status, kept))
+    reason = tuple(compress(series.reason, kept))
+    return PeerSeries(
+        series.ego, series.peer, series.t[kept], series.pose[kept], series.covariance[kept], status, reason
+    )
 
 
 def _read(path: Path) -> PeerSeries:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 import numpy as np
 
 from dgorl.evaluation.records import PairRecord
+from dgorl.io.dates import date_suffix
 
 Spans = Sequence[Sequence[float]]
 """Pairs of a start and an end in seconds."""
@@ -49,7 +50,9 @@ def describe_stalls(stalls: Mapping[str, Spans]) -> list[tuple[str, str]]:
     """Return an observation and advice for each robot that has stalled."""
     found = []
     for robot, spans in stalls.items():
-        times = ", ".join(f"from t = {start:.1f} to {end:.1f} s" for start, end in spans[:MOST_NAMED])
+        times = ", ".join(
+            f"from t = {start:.1f} to {end:.1f} s{date_suffix(start, end)}" for start, end in spans[:MOST_NAMED]
+        )
         more = f", and {len(spans) - MOST_NAMED} more times" * (len(spans) > MOST_NAMED)
         found.append((f"{robot} was stalled {times}{more}: it stood while its wheels reported motion", ADVICE))
     return found

@@ -8,6 +8,7 @@ from math import inf
 
 from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord
+from dgorl.io.dates import date_suffix
 
 FAULT_CODES = (ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT)
 ADVICE = "check whether it was stuck, slipped or was moved, and whether obstacles blocked all of its links"
@@ -43,6 +44,10 @@ def describe_suspicions(first: Mapping[str, float], beacons: Collection[str] = (
     """Return observations and advice for the result of :func:`find_suspicions`. Beacons have no odometry to blame."""
     found = []
     for is_beacon, what, advice in ((False, "odometry", ADVICE), (True, "fixed position", BEACON_ADVICE)):
-        if own := [f"{name} (first at t = {t:.1f} s)" for name, t in first.items() if (name in beacons) == is_beacon]:
+        if own := [
+            f"{name} (first at t = {t:.1f} s{date_suffix(t)})"
+            for name, t in first.items()
+            if (name in beacons) == is_beacon
+        ]:
             found.append((f"the measurements contradicted the {what} of {', '.join(own)}", advice))
     return found

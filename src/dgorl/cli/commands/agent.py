@@ -49,6 +49,8 @@ class RobotOptions:
     """Lowest level that is logged on stderr."""
     predict_rate: Annotated[float, arg(metavar="HZ", help_behavior_hint="")] = 0.0
     """Also publish the latest estimate, propagated to the current time, at this rate (default: off)."""
+    journal_limit: Annotated[int, arg(metavar="MIB")] = 256
+    """Size of the journal in MiB above which its oldest entries are deleted."""
 
 
 @dataclass(frozen=True)
@@ -102,6 +104,9 @@ def parse_robot_options(
         log.critical(f"wrong usage: {message}")
 
     parsed = parse(options, command, description, arguments, report=report, default=default)
+    if parsed.journal_limit < 1:
+        report(f"--journal-limit must be at least 1 MiB, got {parsed.journal_limit}")
+        raise SystemExit(USAGE)
     if parsed.predict_rate:
         from dgorl.live.agent.predictions import HIGHEST_RATE_HZ
 
@@ -173,6 +178,7 @@ def _setup(options: Options) -> Setup:
         journal=options.journal or default_journal(team.team, options.robot),
         key=options.key,
         synchronous=options.sync,
+        journal_limit=options.journal_limit * 2**20,
         stdin=stdin if options.stdin else None,
         local=options.local,
         faults=None if options.faults is None else read_faults(options.faults),

@@ -13,16 +13,17 @@ from typing import Annotated
 
 from tyro.conf import Positional, arg
 
-from dgorl.cli.parsing import File, Folder, LogArgument, Names, one_of
+from dgorl.cli.parsing import File, Folder, FromTime, LogArgument, Names, UntilTime, one_of
 from dgorl.cli.reading import read, with_progress
 from dgorl.cli.session import localize_log
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
-from dgorl.evaluation.sightings import of_folder, of_records
+from dgorl.evaluation.sightings import of_folder, of_records, within
 from dgorl.io.output_files import check_new
 from dgorl.io.text import counted, json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
+from dgorl.logs.time_span import crop, find_span
 
 MCAP = TARGETS["mcap"]
 
@@ -47,6 +48,10 @@ class Options:
     """A folder of .msg files for message types that a ROS bag does not define."""
     json: bool = False
     """Print the summary as one JSON object."""
+    since: FromTime = None
+    """Convert only the data from this time on: the log's seconds, 14:32, or 2026-03-05T14:32:10+01:00."""
+    until: UntilTime = None
+    """Convert only the data up to this time. A time of day without a zone is in this machine's zone."""
 
 
 def main(options: Options) -> None:
@@ -56,7 +61,8 @@ def main(options: Options) -> None:
         raise DgorlError(f"{options.estimates}: --estimates requires MCAP output without `--drop estimates`")
     check_new(options.out, remedy=REMEDY)
     original, errors = read(options.log, options.map, options.msgs), terminal(stderr=True)
-    log = prepare_for_format(original, target, options.drop)
+    span = find_span(original, options.since, options.until)
+    log = prepare_for_format(crop(original, span), target, options.drop)
     losses = [f"Left out: {reason} ({count})." for reason, count in original.skipped.items()]
     losses += [f"Not read: {name}: {reason}." for name, reason in original.unread.items()]
     for line in (*losses, *log.notes[len(original.notes) :]):
@@ -65,11 +71,14 @@ def main(options: Options) -> None:
         write(log, options.out, target)
     else:
         if options.estimates is not None:
-            seen = of_folder(options.estimates)
+            seen = [each if span is None else within(each, span) for each in of_folder(options.estimates)]
         elif "estimates" in options.drop:
             seen = []
         else:
-            seen = of_records(localize_log(log, merge(Configuration(), log.configuration, str(log.path)), errors))
+            whole = log if span is None else prepare_for_format(original, target, options.drop)
+            seen = of_records(
+                localize_log(whole, merge(Configuration(), log.configuration, str(log.path)), errors, span)
+            )
         write(
             log,
             options.out,

@@ -21,7 +21,7 @@ from rich.console import Console
 from rich.text import Text
 from tyro.conf import Positional, arg
 
-from dgorl.cli.parsing import File, Folder
+from dgorl.cli.parsing import File, Folder, FromTime, UntilTime
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.configuration import Configuration, find_removals, load, merge, overlay, supplied_settings, without_removals
@@ -33,6 +33,7 @@ from dgorl.errors import ConfigurationError, DgorlError, LogError
 from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
+from dgorl.logs.time_span import crop, find_span
 from dgorl.protocol.releases import Settings
 from dgorl.sensing.faults import RADIO
 
@@ -73,6 +74,10 @@ class Options:
     write: File = None
     """Write the settings that correct the mistakes to this YAML file, for `dgorl run --config`. It also gets the
     settings of --config."""
+    since: FromTime = None
+    """Check only the data from this time on: the log's seconds, 14:32, or 2026-03-05T14:32:10+01:00."""
+    until: UntilTime = None
+    """Check only the data up to this time. A time of day without a zone is in this machine's zone."""
 
 
 def main(options: Options) -> None:
@@ -81,6 +86,8 @@ def main(options: Options) -> None:
         raise ConfigurationError(f"command line: --seconds must be positive, got {options.seconds}")
     if options.config is not None and options.log is None and options.journal is None:
         raise ConfigurationError("command line: --config holds settings for a log, so give a log or --journal as well")
+    if (options.since, options.until) != (None, None) and options.log is None and options.journal is None:
+        raise ConfigurationError("command line: --from and --until select a part of a log, so give a log or --journal")
     if options.write is not None:
         if (options.log is None) == (options.journal is None):
             raise ConfigurationError(
@@ -167,7 +174,7 @@ def examine(options: Options) -> Iterator[Finding]:
     if options.journal is not None:
         from dgorl.diagnostics.journal import check_journal
 
-        yield from check_journal(options.journal, options.config)
+        yield from check_journal(options.journal, options.config, options.since, options.until)
     if options.team is not None:
         yield from _network(options.team, options)
 
@@ -180,7 +187,7 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
         return
     if options.config is not None:
         log = dataclasses.replace(log, configuration=supplied_settings(log.settings(options.config)))
-    yield from check_log(log)
+    yield from check_log(crop(log, find_span(log, options.since, options.until)))
 
 
 def _network(path: Path, options: Options) -> Iterator[Finding]:

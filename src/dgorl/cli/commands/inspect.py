@@ -23,6 +23,7 @@ from dgorl.cli.reading import bag_options, with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.configuration import load_members
 from dgorl.errors import DgorlError, LogError
+from dgorl.io.dates import date_suffix
 from dgorl.io.output_files import check_new, new_path
 from dgorl.io.text import json_line, printable
 from dgorl.logs import formats
@@ -151,3 +152,5 @@ def _show(series: list[Series], console: Console) -> None:
         kind = one.type.replace("/msg/", "/") if whole else one.type.rpartition("/")[2]
         table.add_row(plain_text(one.name), plain_text(kind), str(one.count), rate, gap, plain_text(one.use or "–"))
     console.print(table)
+    if ends := [stamp for one in series if one.count for stamp in (one.first, one.last)]:
+        print_line(console, f"From t = {min(ends):.1f} to {max(ends):.1f} s{date_suffix(min(ends), max(ends))}.")

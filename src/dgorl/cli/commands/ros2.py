@@ -220,6 +220,7 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
         journal=options.journal or default_journal(team.team, options.robot),
         key=options.key,
         synchronous=options.sync,
+        journal_limit=options.journal_limit * 2**20,
         door=connect,
         pace=clock,
         predict_rate=options.predict_rate,

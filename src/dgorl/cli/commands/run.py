@@ -16,13 +16,14 @@ from typing import Annotated
 from tyro.conf import OmitArgPrefixes, Positional, arg
 
 from dgorl.cli.estimation import EstimationOptions, ResearchOptions
-from dgorl.cli.parsing import LogArgument, Names, OutFolder, one_of
+from dgorl.cli.parsing import FromTime, LogArgument, Names, OutFolder, UntilTime, one_of
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
 from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
+from dgorl.logs.time_span import find_span
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,6 +54,10 @@ class Options(EstimationOptions):
     the frame of surveyed beacons."""
     smooth: bool = False
     """Estimate every pose from the whole log, including later measurements. Also write trajectories in one frame."""
+    since: FromTime = None
+    """Write only the estimates from this time on: the log's seconds, 14:32, or 2026-03-05T14:32:10+01:00."""
+    until: UntilTime = None
+    """Write only the estimates up to this time. A time of day without a zone is in this machine's zone."""
     research: OmitArgPrefixes[MethodOptions] = MethodOptions()
 
 
@@ -66,6 +71,9 @@ def main(options: Options) -> None:
         raise ConfigurationError("command line: --distribution works only with --estimator dgorl and --solver native")
     if options.smooth and method.estimator != "dgorl":
         raise ConfigurationError("command line: --smooth works only with --estimator dgorl")
+    if options.smooth and (options.since is not None or options.until is not None):
+        remedy = "cut the log with `dgorl convert --from TIME --until TIME`, and smooth the result"
+        raise ConfigurationError(f"command line: --smooth uses the whole log; {remedy}")
     changes = options.settings() | ({} if method.solver is None else {"solver": method.solver})
     log = read(
         paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks, options.config
@@ -82,5 +90,6 @@ def main(options: Options) -> None:
         with_report=not options.no_report,
         paths=paths,
         is_smoothed=options.smooth,
+        span=find_span(log, options.since, options.until),
     )
     run_session(session, as_json=options.json)

@@ -23,6 +23,7 @@ from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, setting
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.evaluation.links import HARMFUL_BLOCKED_SHARE, describe_blocked_ranges
+from dgorl.io.dates import date_suffix
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
 from dgorl.logs.log import Log
@@ -150,6 +151,7 @@ def _find_broken_streams(streams: Streams) -> Iterator[tuple[Finding, Collection
         for name, values in (("speed", np.abs(wheels.move)), ("turn rate", wheels.turn)):
             if span := clues.frozen_span(wheels.end, wheels.rates(values)):
                 what = f"the {name} of {robot} is frozen at one value from t = {span[0]:.1f} to {span[1]:.1f} s"
+                what += date_suffix(*span)
                 yield problem(AREA, what, advice), [robot]
     if frozen := {link.ends: set(link.ends) for link in streams.links if clues.is_frozen(streams, link)}:
         what = f"the ranges of {'; '.join(map(' and '.join, frozen))} are frozen at one value while the robots move"

@@ -20,6 +20,7 @@ from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.odometry import declared_type
+from dgorl.io.dates import date_suffix
 from dgorl.measurements import Displacement, Measurement
 
 _MOTION: tuple[SensorName, ...] = ("odometry", "gyro")
@@ -381,7 +382,7 @@ def _clock_steps(streams: Streams, robot: str, motion: tuple[SensorName, ...]) -
     for start, end in clues.longest_gaps(streams, robot):
         what = (
             f"odometry of {robot} and the ranges that involve {robot} disagree in time by {end - start:.1f} s from "
-            f"t = {start:.12g} s: its clock was changed during the recording"
+            f"t = {start:.12g} s{date_suffix(start)}: its clock was changed during the recording"
         )
         verdict = Verdict(what, "set the clock before you record; settings fit only this recording")
         for sensors in (motion, (*motion, "range")):
@@ -399,7 +400,7 @@ def _gyro_repairs(streams: Streams, robot: str) -> Iterator[Repair]:
                 yield _fixed("gyro", (robot,), shift.change(offset), verdict, When.FACT if is_rejected else When.CLUE)
     if jump := clues.bias_jump(streams, robot):
         since, size = jump
-        what = f"the bias of the gyro of {robot} jumps by {size:.3f} rad/s at t = {since:.0f} s"
+        what = f"the bias of the gyro of {robot} jumps by {size:.3f} rad/s at t = {since:.0f} s{date_suffix(since)}"
         remedy = "let the robot rest now and then, so that the bias is measured; settings fit only this recording"
         change = Change((Correction(("gyro",), robot, since, yaw_rate_offset=-size),))
         yield _fixed("gyro", (robot,), change, Verdict(what, remedy), When.CLUE)

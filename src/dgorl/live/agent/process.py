@@ -29,7 +29,7 @@ from dgorl.live.transport.network import Advice, Interfaces, addresses, make_tra
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
 from dgorl.protocol.journal.file import make_folder, set_aside
-from dgorl.protocol.journal.journal import Journal, Synchronous
+from dgorl.protocol.journal.journal import LIMIT, Journal, Synchronous
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.runtime.resources import StopSignals, WireBytes, limit_heap_growth, peak_rss_mb
 
@@ -91,6 +91,8 @@ class Setup:
     settle: float = 0.0
     predict_rate: float = 0.0
     """The number of predictions to publish per second of real time. With 0, there are none."""
+    journal_limit: int = LIMIT
+    """The size in bytes above which the journal's oldest entries are deleted."""
 
 
 def run(setup: Setup) -> None:
@@ -425,6 +427,7 @@ def _open_journal(setup: Setup) -> Journal:
         setup.team.roster,
         settings=supplied_settings(configuration),
         keep=journal_length(configuration),
+        limit=setup.journal_limit,
         starts=start_priors(setup.team.starts),
         synchronous=setup.synchronous,
     )

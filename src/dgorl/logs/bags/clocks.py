@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from dgorl.io.dates import date_suffix
 from dgorl.se2 import Array
 
 
@@ -166,6 +167,7 @@ def _find_recorder_steps(pairs: Pairs) -> dict[int, int]:
 def _keep_headers(streams: Mapping[str, StreamTimes], steps: Mapping[int, int], *, trust: bool) -> Clocks:
     """Return the clocks of a bag whose recorder's clock was set back. Only its headers show the order of messages."""
     what = f"recorder's clock was set back by {sum(steps.values()) * 1e-9:.2f} s at t = {min(steps) * 1e-9:.1f} s"
+    what += date_suffix(min(steps) * 1e-9)
     delays = {}
     for name, stream in streams.items():
         if stream.pairs and (trust or not _is_stuck(stream)):
