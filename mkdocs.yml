@@ -72,6 +72,7 @@ nav:
   - How-to guides:
       - how-to/python.md
       - how-to/first-day.md
+      - how-to/operate-a-fleet.md
       - how-to/connect-radios.md
       - how-to/team-frame.md
       - how-to/smooth.md

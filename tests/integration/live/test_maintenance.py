@@ -1,73 +1,102 @@
-"""Retiring a robot keeps the poses of the others, and no restart hides a jump."""
+"""A team recovers when its agents load a changed team file one after another."""
 
 from __future__ import annotations
 
-from contextlib import closing
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
+from rich.console import Console
 
-from dgorl import Configuration, Scenario, simulate
-from dgorl.live.transport.faults import Faults
-from dgorl.measurements import known_at
-from dgorl.protocol.bundles.bundle import Bundle
-from dgorl.protocol.bundles.envelope import Rejected
-from dgorl.protocol.bundles.keys import Roster, generate
-from dgorl.protocol.bundles.wire import open_stored, seal
-from dgorl.protocol.journal.journal import LIMIT
-from dgorl.protocol.journal.recompute import recompute
-from dgorl.protocol.journal.schema import jumps_of
-from dgorl.sensing.kinds import robots_of
-from tests.support.live.virtual_team import VirtualTeam
+from dgorl.cli.commands.agent import Options, _setup, parse_robot_options
+from dgorl.cli.watch_table import remarks, tables
+from dgorl.configuration import merge
+from dgorl.live.agent.process import _open_journal
+from dgorl.live.telemetry.snapshot import snapshot
+from dgorl.protocol.bundles.keys import generate
+from tests.support.live.lab import Lab
+from tests.support.live.watched_team import ROBOTS, WatchedTeam
+from tests.support.outages import circling_team
+
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture
-def team(tmp_path):
-    """Three agents, of which the reference r1 falls silent after 12 s."""
-    log = simulate(Scenario(3, 10.0, 40, sensors=("range", "pose"), odometry_type="differential"))
-    kept = tuple(m for m in log.measurements if known_at(m) <= 12.0 or "r1" not in robots_of(m))
-    with closing(VirtualTeam(replace(log, measurements=kept, starts={}), Configuration(), tmp_path, Faults())) as made:
-        yield made
+def lab(tmp_path: Path) -> Lab:
+    team = Lab(replace(circling_team(100), starts={}), tmp_path)
+    for robot in ROBOTS:
+        team.start(robot)
+    team.run(40.0)
+    return team
 
 
-def restart_without_r1(team, folder):
-    team.close()
-    team._team = replace(team._team, robots={name: team._team.robots[name] for name in ("r2", "r3")})
-    team.agents = {name: team._agent(name, folder, LIMIT) for name in ("r2", "r3")}
+def reload(lab: Lab, robots: tuple[str, ...], apart_s: float) -> None:
+    """Begin a new session from the journal on each robot, as SIGHUP does."""
+    for robot in robots:
+        lab.agents[robot].publish(lab.air.now, lab.air.now, final=True)
+        lab.stop(robot)
+        lab.start(robot)
+        lab.run(lab.air.now + apart_s)
 
 
-def reports_of_r2(team, until):
-    return [report for report in team.run(until) if report.robot == "r2"]
+def replace_key(lab: Lab, robot: str) -> None:
+    lab.keys = {**lab.keys, robot: generate()}
+    lab.team = replace(lab.team, robots={name: key.public for name, key in lab.keys.items()})
 
 
-def test_the_others_stay_located_when_a_robot_is_retired(team, tmp_path):
-    reports_of_r2(team, 12.0)
-    restart_without_r1(team, tmp_path)
-    after = reports_of_r2(team, 14.0)
-    assert {name for report in after for name in report.peers} == {"r3"}
-    assert all(report.peers["r3"].status in ("tracked", "position") for report in after)
-    again = recompute([tmp_path / "r2.journal"], after[-1].data, 14.0, "r2", Configuration())
-    assert again["r3"].pose == pytest.approx(after[-1].peers["r3"].pose, abs=1e-6)
+def statuses(lab: Lab, updates: int = 1) -> set[str]:
+    return {peer.status for own in lab.reports.values() for report in own[-updates:] for peer in report.peers.values()}
 
 
-def test_jumps_rise_when_the_reference_is_retired_and_with_each_restart(team, tmp_path):
-    before = reports_of_r2(team, 12.0)[-1]
-    assert before.team_pose.frame == "r1/odom"
-    for until in (14.0, 16.0):
-        restart_without_r1(team, tmp_path)
-        after = reports_of_r2(team, until)
-        assert after[-1].team_pose.frame == "r2/odom"
-        assert min(each.team_pose.jumps for each in after if each.team_pose) > before.team_pose.jumps
-        before = after[-1]
+@pytest.mark.parametrize("apart_s", [0.5, 10.0])
+def test_the_team_is_tracked_after_the_last_robot_has_loaded_a_setting(lab: Lab, apart_s: float) -> None:
+    lab.configuration = merge(lab.configuration, {"devices": {"r2": {"range_offset": 0.02}}}, "test")
+    lab.team = replace(lab.team, configuration=lab.configuration)
+    reload(lab, ROBOTS[:2], apart_s)
+    reload(lab, ROBOTS[2:], 10.0)
+    assert statuses(lab) == {"tracked"}
 
 
-@pytest.mark.parametrize("listed", ["r1", "r2"])
-def test_a_stored_bundle_of_a_removed_key_or_robot_is_rejected(listed):
-    data = seal(Bundle("lab", "r1", 1, 0, 0, 1.0), generate()).data
-    with pytest.raises(Rejected):
-        open_stored(data, Roster("lab", {listed: generate().public}))
+@pytest.mark.parametrize("apart_s", [0.5, 10.0])
+def test_a_robot_rejoins_with_a_new_key(lab: Lab, apart_s: float) -> None:
+    lab.stop("r3")
+    replace_key(lab, "r3")
+    reload(lab, ROBOTS[:2], apart_s)
+    lab.start("r3")
+    lab.run(100.0)
+    assert statuses(lab) == {"tracked"}
 
 
-@pytest.mark.parametrize("facts", [{}, {"jumps": "{"}, {"jumps": "-1"}, {"jumps": 3}])
-def test_missing_or_damaged_counters_start_again(facts):
-    assert jumps_of(facts) == 0
+def test_a_removed_key_is_never_accepted(lab: Lab) -> None:
+    replace_key(lab, "r3")
+    reload(lab, ROBOTS[:2], 10.0)
+    assert not any("r3:" in report.data for report in lab.reports["r1"] if report.stamp > 40.0)
+
+
+def test_the_monitor_notices_its_stale_file_and_shows_no_heading_for_a_tag(tmp_path: Path) -> None:
+    team = WatchedTeam(tmp_path, circling_team(1))
+    for robot in ROBOTS:
+        team.start(robot)
+    team.run(4.0)
+    stale = replace(team.file, configuration=merge(team.file.configuration, {"odometry": {"r2": "none"}}, "test"))
+    state = snapshot(stale, team.observer, ROBOTS, team.air.now)
+    (remark,) = remarks(state)
+    assert remark.startswith("this monitor uses a different team.yaml")
+    console = Console(width=120, record=True)
+    console.print(tables(state, "r1"))
+    tag, robot = (
+        line.partition("tracked")[2].split() for line in console.export_text().splitlines() if "tracked" in line
+    )
+    assert (tag[2], tag[4]) == ("–", "–")
+    assert "–" not in robot[:5]
+
+
+def test_the_journal_limit_is_given_in_mebibytes(tmp_path: Path) -> None:
+    (tmp_path / "team.yaml").write_text("{team: lab, insecure: true, robots: [r1]}")
+    flags = ["--robot", "r1", "--team", str(tmp_path / "team.yaml"), "--journal", str(tmp_path / "r1.journal")]
+    options = parse_robot_options(Options, "agent", "", [*flags, "--stdin", "--journal-limit", "3"])
+    with pytest.MonkeyPatch.context() as patch, (tmp_path / "team.yaml").open() as stdin:
+        patch.setattr("sys.stdin", stdin)
+        journal = _open_journal(_setup(options))
+    assert journal._limit == 3 * 2**20
+    journal.close()
