@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 import numpy as np
 import pytest
@@ -21,6 +22,13 @@ pytestmark = pytest.mark.long
 
 SECONDS = {"gbp": 8.0, "consensus": 20.0}
 """The length of a run. Consensus needs many more rounds for one estimate."""
+
+
+@pytest.fixture(autouse=True)
+def seed_epochs(monkeypatch: pytest.MonkeyPatch) -> None:
+    """An epoch seeds the timing of digests, and thereby decides which messages the simulated network loses."""
+    epochs = Random(0)
+    monkeypatch.setattr("dgorl.protocol.journal.journal.SystemRandom", lambda: epochs)
 
 
 def team(folder: Path, method: str, loss: float = 0.0) -> Lab:
