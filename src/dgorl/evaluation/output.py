@@ -100,7 +100,6 @@ def write(
         "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),
-        "faults": [*about.get("faults", ()), *describe_outages(records.outages)],
         "stalls": find_stalls(records.between_robots()),
         "links": link_rows,
         **_distribution(records, configuration),
@@ -109,6 +108,8 @@ def write(
         "supplied_settings": overlay(supplied, removals),
         "versions": versions(),
     }
+    if records.outages:
+        summary["faults"] = [*about.get("faults", ()), *describe_outages(records.outages)]
     text = json.dumps(summary, indent=2, ensure_ascii=False, allow_nan=False)
     write_lines(directory / "summary.json", [text])
     return summary

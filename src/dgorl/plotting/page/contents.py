@@ -16,7 +16,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry
-from dgorl.evaluation.stalls import describe_stalls
+from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
@@ -47,6 +47,7 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
     Times are in seconds since the first update. Live robots update at different times, so each robot's latest estimate
     is shown on a common time axis. Control characters in all text are escaped.
     """
+    summary = {**summary, "stalls": find_stalls(records.between_robots())}
     in_graph = {robot for formation in records.formations for robot in formation.robots if robot != WORLD}
     pairs = {ego: records.of(ego) for ego in records.egos}
     robots = sorted({*pairs, *(peer for peers in pairs.values() for peer in peers), *records.truth, *in_graph})
