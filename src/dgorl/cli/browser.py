@@ -20,7 +20,7 @@ from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
 from dgorl.plotting.page.server import served
-from dgorl.plotting.page.snapshot import RobotView, snapshot
+from dgorl.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
 
@@ -61,11 +61,8 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
             peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
             views[name] = RobotView(peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors)
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
-    now = watcher.now()
     stalled = [
-        name
-        for name, seen in watcher.watch.robots.items()
-        if seen.live(now) and seen.bulletin and seen.bulletin.stalled
+        name for name, view in views.items() if view.age < LATE_AFTER_S and state["robots"][name]["says"]["stalled"]
     ]
     return snapshot(
         f"Team {state['team']}",
