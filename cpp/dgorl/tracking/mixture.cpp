@@ -121,9 +121,10 @@ std::vector<double> Hypothesis::offset_of(const Hypothesis& other, int poses) co
 
 std::size_t Mixture::budget() const {
   const int robots = count_robots(*this);
+  const std::size_t least = resolving > 0 ? kHeadings : kLeastBudget;
   for (const auto& [most, budget] : kBudgets)
-    if (robots <= most) return std::min(budget, most_hypotheses);
-  return kLeastBudget;
+    if (robots <= most) return std::min(std::max(budget, least), most_hypotheses);
+  return least;
 }
 
 std::vector<std::size_t> Mixture::modes() const {
@@ -308,6 +309,7 @@ Mixture Mixture::marginal(const std::vector<char>& of_members, const std::vector
   Mixture out{model, {}, has_world && keeps_world, keeps_world ? anchor : Vector2(0.0, 0.0)};
   out.is_coasting = is_coasting;
   out.most_hypotheses = most_hypotheses;
+  out.resolving = resolving;
   out.pruning = pruning;
   out.holds_offsets = holds_offsets;
   std::vector<int> kept_poses, kept_parameters;

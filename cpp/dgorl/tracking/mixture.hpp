@@ -186,7 +186,8 @@ struct Mixture {
   double pruning = 11.0;                    // Hypotheses this far behind the best are dropped [nats].
   bool holds_offsets = false;               // whether the offsets of the members only widen the covariance
   bool is_coasting = false;                 // whether only odometry moves it, and no measurement corrects it
-  int scale_state = kNoState;               // within a step, a state that gives the log of the team's size
+  int resolving = 0;  // for how many more keyframes the budget has room for the parts of an unknown heading
+  int scale_state = kNoState;  // within a step, a state that gives the log of the team's size
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }
@@ -244,6 +245,7 @@ struct Mixture {
 // Squared Mahalanobis distances between poses: the largest within a mode, and the largest that is computed.
 constexpr double kSameMode = 9.0, kDistinct = 25.0;
 constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [rad^2] is unknown.
+constexpr int kHeadings = 8;             // An unknown heading is split into this many hypotheses.
 constexpr double kDriving = 0.02;        // A slower robot [m/s] does not show its heading.
 
 // A hypothesis this far behind one with the same poses is dropped [nats].

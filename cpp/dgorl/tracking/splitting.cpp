@@ -5,8 +5,8 @@
 namespace dgorl {
 namespace {
 
-constexpr int kHeadings = 8;                // An unknown heading is split into this many, ...
-constexpr double kHeadingSigma = 0.4;       // ... each with this standard deviation [rad].
+constexpr double kHeadingSigma = 0.4;       // of each part of an unknown heading [rad]
+constexpr int kResolvingKeyframes = 10;     // In this time, a robot drives far enough to rule out most parts.
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
 // The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
 // length [m].
@@ -54,6 +54,7 @@ bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double
     }
     for (Part& part : parts) part.probability /= total;
     divide(mixture, index, LinearForm().add(3 * k + 2, 1.0), kHeadingSigma, parts);
+    mixture.resolving = kResolvingKeyframes;
     return true;
   }
   return false;
@@ -99,10 +100,11 @@ void Bend::split(Mixture& mixture, std::size_t index) const {
 }
 
 void split_wide_hypotheses(Mixture& mixture, const std::vector<double>& speeds, double now) {
-  if (mixture.budget() < kSplitBudget) return;
+  mixture.resolving = std::max(mixture.resolving - 1, 0);
+  const bool has_room = mixture.budget() >= kSplitBudget;
   const double least = mixture.best().weight - kSplitMargin;
   for (std::size_t k = 0, count = mixture.hypotheses.size(); k < count; ++k)
-    if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, speeds))
+    if (mixture.hypotheses[k].weight >= least && !split_heading(mixture, k, speeds) && has_room)
       split_largest_bend(mixture, k, speeds, now);
 }
 
