@@ -18,6 +18,11 @@ class Builder {
       throw std::invalid_argument("component: must not be changed while a window of it exists");
     return *component_;
   }
+  Builder copy() const {
+    Builder out = *this;
+    out.component_ = std::make_shared<Component>(*component_);
+    return out;
+  }
   const Component& get() const { return *component_; }
   Window window(double low, double limit) const {
     if (component_->members.empty()) throw std::invalid_argument("component: must have at least one member");

@@ -8,6 +8,7 @@
 #include "builder.hpp"
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/tracker.hpp"
 #include "dgorl/tracking/wheels.hpp"
 
@@ -264,8 +265,8 @@ std::vector<std::array<int, 3>> jumps_of(const Run& run) {
   std::vector<std::array<int, 3>> out;
   const Eigen::MatrixXi& jumps = run.track->jumps;
   for (int a = 0; a < jumps.rows(); ++a)
-    for (int b = a + 1; b < jumps.cols(); ++b)
-      if (jumps(a, b) > 0) out.push_back({a, b, jumps(a, b)});
+    for (int b = a; b < jumps.cols(); ++b)
+      if (jumps(a, b) > 0) out.push_back({a, a == b ? run.track->mixture.size() : b, jumps(a, b)});
   return out;
 }
 
@@ -288,6 +289,28 @@ Tracker with_recalled(const Run& run, const std::vector<std::tuple<int, double, 
     estimates.push_back({parameter, mean, variance, age});
   }
   recall(track.mixture, estimates);
+  return Tracker(std::move(track));
+}
+
+nb::list fix_sources(const Run& run) {
+  const Mixture& mixture = run.track->mixture;
+  nb::list out;
+  for (int k = 0; k < mixture.size(); ++k) {
+    double linked_at = -INFINITY;
+    if (mixture.members[k].fixed_at() == -INFINITY) continue;
+    for (const TrackedLink& link : mixture.links)
+      if (link.key[1] == k || link.key[2] == k) linked_at = std::max(linked_at, link.stamp);
+    for (const FixSource& source : mixture.members[k].fix_sources)
+      if (source.stamp > -INFINITY)
+        out.append(nb::make_tuple(k, source.stamp, source.wrong_since, linked_at));
+  }
+  return out;
+}
+
+Tracker placed_by_fix(const Run& run, int member, bool has_heading) {
+  Track track = *run.track;
+  require(member >= 0 && member < track.mixture.size(), "member: index out of range");
+  place_by_fix(track.mixture, member, has_heading);
   return Tracker(std::move(track));
 }
 
@@ -336,6 +359,8 @@ void bind_tracking(nb::module_& m) {
       .def("jumps", &jumps_of)
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
            "parameters"_a, "anchor"_a)
+      .def("fix_sources", &fix_sources)
+      .def("place_by_fix", &placed_by_fix, "member"_a, "has_heading"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

@@ -1,5 +1,6 @@
 // Bindings of components (sets of robots that are localized together), and of their sliding windows.
 #include <nanobind/stl/array.h>
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/shared_ptr.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -102,6 +103,19 @@ void add_link(Builder& builder, std::array<int, 2> members, std::array<double, 2
   builder.open().links.push_back({members[0], members[1], stamps[0], stamps[1], Vector3(delta.data()),
                                   Matrix3(Argument<double>("information", information, {3, 3}).data()),
                                   is_measured});
+}
+
+void add_fix(Builder& builder, int member, double stamp, std::array<double, 2> position,
+             std::optional<double> heading, const std::array<double, 6>& upper,
+             std::array<double, 2> antenna) {
+  if (member < 0 || member >= static_cast<int>(builder.open().members.size()))
+    throw std::invalid_argument("member: index out of range");
+  const auto [xx, xy, xt, yy, yt, tt] = upper;
+  Matrix3 covariance;
+  covariance << xx, xy, xt, xy, yy, yt, xt, yt, tt;
+  const Vector3 pose(position[0], position[1], heading.value_or(0.0));
+  builder.open().fixes.push_back(
+      {member, stamp, pose, covariance, heading.has_value(), Vector2(antenna.data())});
 }
 
 void leave_out(Builder& builder, nb::handle keys) {
@@ -221,6 +235,9 @@ void bind_window(nb::module_& m) {
            "is_tag"_a, "boresight"_a, "starts_in_front"_a)
       .def("add_anchor", &add_anchor, "name"_a, "place"_a, "antennas"_a, "heights"_a.none())
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
+      .def("add_fix", &add_fix, "member"_a, "stamp"_a, "position"_a, "heading"_a.none(), "covariance"_a,
+           "antenna"_a)
+      .def("copy", &Builder::copy)
       .def("leave_out", &leave_out, "keys"_a)
       .def(
           "window",

@@ -577,6 +577,18 @@ class Component:
         ``member`` is the index of its newest segment, or -1. ``top_speed`` is in m/s. ``boresight`` is the direction in
         radians that its bearing sensor faces if that is mirrored, and otherwise NaN.
         """
+    def copy(self) -> Component:
+        """Return a copy to which more can be added."""
+    def add_fix(
+        self,
+        member: int,
+        stamp: float,
+        position: Sequence[float],
+        heading: float | None,
+        covariance: Sequence[float],
+        antenna: Sequence[float],
+    ) -> None:
+        """Add a fix for the tracker. ``covariance`` is the upper triangle in the axes of the world."""
     def add_link(
         self,
         members: Sequence[int],
@@ -702,6 +714,10 @@ class TrackerRun:
         """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
     def restart(self, members: Sequence[bool], parameters: Sequence[bool], keeps_world: bool = True) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
+    def fix_sources(self) -> list[tuple[int, float, float, float]]:
+        """Return each source's member, and the times of its last fix, of going wrong, and of the member's last link."""
+    def place_by_fix(self, member: int, has_heading: bool) -> Tracker:
+        """Return a tracker in which a fix has given a member its pose, which is not confirmed yet."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
     def recall(self, estimates: Sequence[tuple[int, float, float, float]]) -> Tracker:

@@ -77,6 +77,8 @@ class ReasonCode(StrEnum):
     ANCHOR_MISMATCH = "anchor_mismatch"
     OUT_OF_REACH = "out_of_reach"
     SWITCHED_OFF = "switched_off"
+    FIX_UNCONFIRMED = "fix_unconfirmed"
+    FIX_DISPUTED = "fix_disputed"
 
 
 class TeamFrameStatus(StrEnum):
@@ -88,6 +90,7 @@ class TeamFrameStatus(StrEnum):
     NOT_LOCATED = "not_located"
     UNCERTAIN = "uncertain"
     INCONSISTENT = "inconsistent"
+    FIX_DISPUTED = "fix_disputed"
     OWN_ODOMETRY_LATE = "own_odometry_late"
     INTERNAL_ERROR = "internal_error"
 
@@ -435,6 +438,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     faults: tuple[SensorFault, ...] = ()
     """The radios of all robots and beacons that have fallen silent within reach."""
+    wrong_fixes: Mapping[str, float] = field(default_factory=dict)
+    """The robots whose fixes the team contradicts now, each with the time since when. They should relocalize."""
     __eq__ = same
 
     def __post_init__(self) -> None:

@@ -48,13 +48,15 @@ from dgorl.estimator.times import (
     measurements_from,
 )
 from dgorl.extreme_priors import explain_divergence
-from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Measurement, RelativePose
+from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.nlos_flags import FlagCheck
+
+_POSES = (RelativePose, Fix)
 
 
 def _refuse_copy(self: object) -> NoReturn:
@@ -120,13 +122,16 @@ class Team:
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
         ``check_flag`` drops the NLOS probability of a radio that has been stuck so far, which does depend on the order.
         """
-        if isinstance(measurement, RelativePose) and measurement.reference == WORLD:
-            self.frame.world_since = min(self.frame.world_since, measurement.stamp)
+        if isinstance(measurement, _POSES) and self._is_in_world(measurement):
+            self.frame.add_world_pose(measurement.stamp, is_fix=isinstance(measurement, Fix))
         if (corrected := self._corrector.apply(measurement)) is not None:
             self._arrivals.add(self.flags.apply(corrected) if check_flag else corrected)
             self._recent.add(corrected)
         for listener in self.listeners:
             listener(measurement)
+
+    def _is_in_world(self, pose: RelativePose | Fix) -> bool:
+        return self.history.can_have_fixes(pose.robot) if isinstance(pose, Fix) else pose.reference == WORLD
 
     def add_reading(self, reading: ClockReading) -> None:
         """Ignore a comparison of two robots' clocks. Only a team that estimates clock offsets needs it."""

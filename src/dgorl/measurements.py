@@ -18,7 +18,7 @@ from dgorl.io.text import MAX_COORDINATE_M, NAME, brief, time_unit_hint, timesta
 from dgorl.runtime.pickles import restorable
 
 WORLD = "world"
-"""The name of the frame of known initial poses and surveyed beacons."""
+"""The name of the frame of fixes, known initial poses and surveyed beacons."""
 
 BODY_ORIGIN = "body_origin"
 """The antenna at both ends of a range that is part of a measured position. It is at the origin of the body frame."""
@@ -70,11 +70,11 @@ def _check_robot(robot: str) -> None:
         raise MeasurementError(f"not a robot's name: {robot!r}")
 
 
-def _check_sigma(sigma: float | None) -> None:
+def _check_sigma(sigma: float | None, name: str = "sigma") -> None:
     if sigma is not None:
-        _check_finite(sigma=sigma)
+        _check_finite(**{name: sigma})
         if sigma < SMALLEST_SIGMA:
-            raise MeasurementError(f"sigma must be at least {SMALLEST_SIGMA}, got {sigma}")
+            raise MeasurementError(f"{name} must be at least {SMALLEST_SIGMA}, got {sigma}")
 
 
 def _check_interval(robot: str, start: float, end: float, epoch: int) -> None:
@@ -304,6 +304,73 @@ class RelativePose:
         check_covariance(self.covariance)
 
 
+FIX_SIGMA = (0.1, 0.05)
+"""The standard deviations of a fix that states none, in meters and radians."""
+
+
+@dataclass(frozen=True, slots=True)
+class Fix:
+    """The position (``x``, ``y``) of ``robot`` in the world frame in meters, as from a map, a dock or GNSS.
+
+    ``stamp`` is in seconds. ``theta`` is the heading in radians, or None if it was not measured. ``antenna`` is the
+    point of the body frame whose position was measured.
+
+    ``sigma`` and ``heading_sigma`` default to 0.1 m and 0.05 rad. Instead, ``covariance`` can give the upper triangle
+    in the axes of the world: (xx, xy, xt, yy, yt, tt), or (xx, xy, yy) without a heading.
+
+    A fix up to 10 s before the robot's odometry begins is its initial pose.
+    """
+
+    robot: str
+    stamp: float
+    x: float
+    y: float
+    theta: float | None = None
+    sigma: float | None = None
+    heading_sigma: float | None = None
+    covariance: tuple[float, ...] | None = None
+    antenna: tuple[float, float] = (0.0, 0.0)
+
+    def __post_init__(self) -> None:
+        _check_robot(self.robot)
+        _check_finite(stamp=self.stamp, x=self.x, y=self.y)
+        _require(isinstance(self.antenna, tuple) and len(self.antenna) == 2, "antenna must be a tuple (x, y) in meters")
+        _check_finite(antenna_x=self.antenna[0], antenna_y=self.antenna[1])
+        if self.theta is not None:
+            _check_finite(theta=self.theta)
+        _check_sigma(self.sigma)
+        _check_sigma(self.heading_sigma, "heading_sigma")
+        if self.covariance is not None:
+            self._check_covariance(self.covariance)
+
+    def _check_covariance(self, values: tuple[float, ...]) -> None:
+        has_sigma = self.sigma is not None or self.heading_sigma is not None
+        _require(not has_sigma, "a fix takes either sigma and heading_sigma, or a covariance; leave out one of them")
+        names = ("xx", "xy", "yy") if self.theta is None else ("xx", "xy", "xt", "yy", "yt", "tt")
+        is_whole = isinstance(values, tuple) and len(values) == len(names)
+        _require(is_whole, f"the covariance of this fix must be a tuple ({', '.join(names)}), got {values!r:.80}")
+        _require(any(values), "the covariance is zero, but no fix is exact; state its uncertainty, or leave it out")
+        check_covariance(self.full_covariance)
+
+    @property
+    def full_covariance(self) -> Covariance:
+        """All six entries in the axes of the world. Without a heading, ``tt`` has no meaning."""
+        position = (self.sigma or FIX_SIGMA[0]) ** 2
+        heading = (self.heading_sigma or FIX_SIGMA[1]) ** 2
+        match self.covariance:
+            case (xx, xy, xt, yy, yt, tt):
+                return xx, xy, xt, yy, yt, tt
+            case (xx, xy, yy):
+                return xx, xy, 0.0, yy, 0.0, heading
+        return position, 0.0, 0.0, position, 0.0, heading
+
+    @property
+    def order(self) -> tuple[object, ...]:
+        """A sort key that begins with the timestamp."""
+        heading = inf if self.theta is None else self.theta
+        return self.stamp, self.robot, self.full_covariance, self.x, self.y, heading, self.antenna
+
+
 @dataclass(frozen=True, slots=True)
 class FramePose:
     """The pose that a live robot announces for itself in the team frame. The optimization never uses it.
@@ -358,7 +425,7 @@ Scalar = Rssi | Range | Bearing
 """A measurement of a single number between two robots. :mod:`dgorl.sensing.kinds` describes each kind."""
 
 Movement = Odometry | Displacement
-Measurement = Movement | Scalar | Height | RelativePose | YawRate
+Measurement = Movement | Scalar | Height | RelativePose | YawRate | Fix
 """The union of the measurement types, for type annotations."""
 _MOVEMENTS = (Odometry, Displacement)
 """The classes of ``Movement``. ``isinstance`` is faster with a tuple than with a union."""

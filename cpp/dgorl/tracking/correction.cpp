@@ -23,13 +23,6 @@ constexpr double kLongestRun = 20.0;
 constexpr double kLinearRotation = 0.15;
 constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s] after its odometry does.
 
-// Returns the log density of Student's distribution.
-double log_student(double x, double variance, double freedom) {
-  // This is the expansion of log Gamma((n + 1) / 2) - log Gamma(n / 2) - log(n pi) / 2.
-  const double scale = -0.5 * std::log(2.0 * kPi) - (1.0 - 1.0 / (6.0 * square(freedom))) / (4.0 * freedom);
-  return scale - 0.5 * (std::log(variance) + (freedom + 1.0) * std::log1p(x * x / variance / freedom));
-}
-
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
 
 // Returns the probability that an excess with this mean and variance exceeds `least` [m]. No obstacle
@@ -45,23 +38,6 @@ double change_rate(const FilterStatistics& statistics, const SourceBelief& belie
   const double rate =
       (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstChanges * guess);
   return is_blocked ? std::max(rate, 1.0 / kLongestBlockedTime) : rate;
-}
-
-// Applies a Kalman update with the gain P h' / `variance`, except to the states that are held.
-void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double innovation, double variance) {
-  h.gaussian.update(gain, innovation, variance);
-  if (mixture.model->learns && !mixture.holds_offsets) return;
-  std::vector<double> part(h.gaussian.size());
-  const auto hold = [&](int state) {
-    if (state != kNoState) part[state] = gain[state];
-  };
-  if (mixture.holds_offsets) {
-    for (const TrackedMember& member : mixture.members)
-      for (const int parameter : member.offsets) hold(mixture.state_of(parameter));
-  } else {
-    std::for_each(mixture.parameter_states.begin(), mixture.parameter_states.end(), hold);
-  }
-  h.gaussian.undo_update(part.data(), innovation, variance);
 }
 
 // Returns for how long [s] neither end of a range has moved. A change of height is motion too.
@@ -451,16 +427,29 @@ class Correction {
   Recycled<double> gains_;  // those of the parents, followed by room for that of one branch
 };
 
-// Returns the covariance of the three whitened innovations of a relative pose.
-Matrix3 innovation_covariance(const Hypothesis& h, const std::array<Expectation, 3>& axes) {
-  Matrix3 out;
-  for (int i = 0; i < 3; ++i)
-    for (int j = 0; j <= i; ++j)
-      out(i, j) = out(j, i) = h.gaussian.covariance(axes[i].row, axes[j].row) + (i == j);
-  return out;
+}  // namespace
+
+double log_student(double x, double variance, double freedom) {
+  // This is the expansion of log Gamma((n + 1) / 2) - log Gamma(n / 2) - log(n pi) / 2.
+  const double scale = -0.5 * std::log(2.0 * kPi) - (1.0 - 1.0 / (6.0 * square(freedom))) / (4.0 * freedom);
+  return scale - 0.5 * (std::log(variance) + (freedom + 1.0) * std::log1p(x * x / variance / freedom));
 }
 
-}  // namespace
+void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double innovation, double variance) {
+  h.gaussian.update(gain, innovation, variance);
+  if (mixture.model->learns && !mixture.holds_offsets) return;
+  std::vector<double> part(h.gaussian.size());
+  const auto hold = [&](int state) {
+    if (state != kNoState) part[state] = gain[state];
+  };
+  if (mixture.holds_offsets) {
+    for (const TrackedMember& member : mixture.members)
+      for (const int parameter : member.offsets) hold(mixture.state_of(parameter));
+  } else {
+    std::for_each(mixture.parameter_states.begin(), mixture.parameter_states.end(), hold);
+  }
+  h.gaussian.undo_update(part.data(), innovation, variance);
+}
 
 double white_noise(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
   const SourceModel& source = model.sources[number];
@@ -491,7 +480,7 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
   const auto source = static_cast<std::int64_t>(mixture.model->sources.size());
   const FilterStatistics& statistics = mixture.model->statistics;
   std::vector<int> links;  // Only poses that robots measure of each other can show that one is faulty.
-  for (int axis = 0; axis < 3 && z.link.is_measured && z.link.a >= 0; ++axis) {
+  for (int axis = 0; axis < 3 && z.link.is_measured; ++axis) {
     links.push_back(mixture.find_link({source, z.link.a, z.link.b, axis}));
     mixture.links[links.back()].stamp = z.link.stamp_b;
   }

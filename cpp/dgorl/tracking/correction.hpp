@@ -18,6 +18,13 @@ Verdict correct(Mixture& mixture, const Observation& observation, bool is_used);
 // A relative pose is right or an outlier.
 void correct(Mixture& mixture, const PoseObservation& observation, bool is_used);
 
+// Returns the log density of Student's distribution.
+double log_student(double x, double variance, double freedom);
+
+// Applies a Kalman update with the gain P h' / `variance`, except to the states that are held.
+void apply(const Mixture& mixture, Hypothesis& hypothesis, const double* gain, double innovation,
+           double variance);
+
 // Lets the statistics of the noise fade for some seconds, because floors, loads and surroundings change.
 void fade_statistics(Mixture& mixture, double seconds);
 

@@ -24,6 +24,8 @@ constexpr double kLinkedWithin = 10.0, kUnlinkedWeight = 1e-7;
 // A heading counts like a position at this squared distance [m^2]. It holds the frame while the robots are
 // close.
 constexpr double kHeadingWeight = 0.25;
+constexpr double kForgottenFix =
+    10.0;  // After so many correlation distances, a fix's error loses its states.
 
 int count_robots(const Mixture& mixture) {
   return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
@@ -275,6 +277,14 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
     link_numbers[link.key] = static_cast<int>(links.size());
     links.push_back(link);
     kept_links.push_back(static_cast<int>(k));
+  }
+  for (int k = 0; k < size(); ++k) {
+    members[k].fix_sources = {};
+    if (has_world && poses_there[k] >= 0) members[k].fix_sources = other.members[poses_there[k]].fix_sources;
+    for (FixSource& source : members[k].fix_sources) {
+      const bool is_forgotten = source.travel > kForgottenFix * model->statistics.map_error_travel_m;
+      for (int& state : source.states) state = is_forgotten ? kNoState : keep(state);
+    }
   }
   for (const Hypothesis& h : other.hypotheses) {
     Hypothesis part{

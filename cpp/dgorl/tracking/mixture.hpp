@@ -24,7 +24,19 @@ struct OdometryRecord {
   bool is_commanded = false;             // whether the repeats have counted as evidence
   bool is_slow = false;                  // whether its present speed may be creep
   double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
-  int awaited = 0;  // at how many more keyframes its links must agree, because it was switched off
+  int awaited = 0;                       // at how many more keyframes its links must agree; see restarts.hpp
+};
+
+// What all hypotheses know about one source of a member's fixes.
+struct FixSource {
+  // The lasting error of the heading, x and y, in units of the stated standard deviations.
+  std::array<int, 3> states = {kNoState, kNoState, kNoState};
+  double stamp = -INFINITY;         // of its last fix [s]
+  double travel = 0.0;              // of its member since then [m]
+  double wrong_since = INFINITY;    // since when [s] the team has contradicted it
+  Vector3 error = Vector3::Zero();  // the fix minus the team's estimate at that time
+
+  bool is_wrong() const { return wrong_since < INFINITY; }
 };
 
 // What all hypotheses know about one member.
@@ -36,6 +48,14 @@ struct TrackedMember {
   int robot = kNoRobot;                     // All segments of one robot share a class of odometry.
   std::vector<OdometryClass> classes = {};  // A beacon has none.
   OdometryRecord odometry_record = {};
+  std::array<FixSource, 2> fix_sources = {};  // without and with a heading
+
+  double fixed_at() const { return std::max(fix_sources[0].stamp, fix_sources[1].stamp); }
+  // Returns whether a fix since a time [s] agrees with its pose.
+  bool is_fixed_since(double since) const {
+    return std::any_of(fix_sources.begin(), fix_sources.end(),
+                       [&](const FixSource& each) { return each.stamp > since && !each.is_wrong(); });
+  }
 };
 
 // What all hypotheses know about one link.

@@ -24,6 +24,8 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(accident_change_cost) X(lifting_cost) X(least_stall_speed) X(stall_position_noise) \
   X(stall_heading_noise) X(creep_speed) X(creep_cost) X(accident_memory_s) X(short_shadowing_m) \
   X(long_shadowing_m) X(shadowing_cost) X(tempering) \
+  X(map_error_travel_m) X(gnss_error_time_s) X(gnss_shared_share) X(wrong_fix_sigmas) X(wrong_fix_m) \
+  X(wrong_fix_rad) X(fix_pause_s) \
   X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
   X(tag_antenna_time_s) X(tag_body_excess_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on

@@ -111,6 +111,25 @@ std::array<SensorPose, 2> locate_ends(const Mixture& mixture, const Hypothesis& 
           linearize(mixture, h, b, delay, has_lever_arm, of_b, for_b)};
 }
 
+// Compares a `measured` pose of b in the frame of a with the expected one, along the rows of `whiten`.
+std::array<Expectation, 3> compare_pose(const SensorPose& a, const SensorPose& b, const Vector3& measured,
+                                        const Matrix3& whiten) {
+  const Vector2 seen = a.pose.unrotate(b.pose.position() - a.pose.position());
+  Vector3 residual = measured - Vector3(seen.x(), seen.y(), 0.0);
+  residual.z() = wrap(residual.z() - b.pose.theta + a.pose.theta);
+  Matrix3 by_b = Matrix3::Identity();
+  by_b.topLeftCorner<2, 2>() = a.pose.rotation().transpose();
+  Matrix3 by_a = -by_b;
+  by_a.topRightCorner<2, 1>() = -quarter_turn(seen);
+  std::array<Expectation, 3> out;
+  for (int k = 0; k < 3; ++k) {
+    out[k] = {whiten.row(k).dot(residual), {}, whiten.row(k).head<2>().norm(), 0.0};
+    add_sensor(out[k].row, a, (whiten.row(k) * by_a).transpose());
+    add_sensor(out[k].row, b, (whiten.row(k) * by_b).transpose());
+  }
+  return out;
+}
+
 }  // namespace
 
 SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
@@ -189,22 +208,26 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
 
 std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& h, const PoseObservation& z) {
   const auto [a, b] = locate_ends(mixture, h, z.a, z.b, kNoParameter, false);
-  const Vector2 seen = a.pose.unrotate(b.pose.position() - a.pose.position());
-  const Vector2 origin = z.a.member == mixture.size() ? mixture.anchor : Vector2(0.0, 0.0);
-  Vector3 residual = z.link.delta - Vector3(seen.x() + origin.x(), seen.y() + origin.y(), 0.0);
-  residual.z() = wrap(residual.z() - b.pose.theta + a.pose.theta);
-  Matrix3 by_b = Matrix3::Identity(), to_error = Matrix3::Identity();
-  by_b.topLeftCorner<2, 2>() = a.pose.rotation().transpose();
-  Matrix3 by_a = -by_b;
-  by_a.topRightCorner<2, 1>() = -quarter_turn(seen);
   // The information refers to a right perturbation of the measured pose.
+  Matrix3 to_error = Matrix3::Identity();
   to_error.topLeftCorner<2, 2>() = Pose(z.link.delta.data()).rotation().transpose();
-  const Matrix3 whiten = Matrix3(z.link.information.llt().matrixU()) * to_error;
-  std::array<Expectation, 3> out;
-  for (int k = 0; k < 3; ++k) {
-    out[k] = {whiten.row(k).dot(residual), {}, whiten.row(k).head<2>().norm(), 0.0};
-    add_sensor(out[k].row, a, (whiten.row(k) * by_a).transpose());
-    add_sensor(out[k].row, b, (whiten.row(k) * by_b).transpose());
+  return compare_pose(a, b, z.link.delta, Matrix3(z.link.information.llt().matrixU()) * to_error);
+}
+
+std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& h, const FixObservation& z,
+                                  const Matrix3& whiten) {
+  const auto [world, robot] = locate_ends(mixture, h, {mixture.size()}, z.place, kNoParameter, false);
+  const Vector3 anchor(mixture.anchor.x(), mixture.anchor.y(), 0.0);
+  std::array<Expectation, 3> out = compare_pose(world, robot, z.fix.pose - anchor, whiten);
+  for (Expectation& axis : out) axis.second_order = square(axis.per_metre) * robot.rest;
+  return out;
+}
+
+Matrix3 innovation_covariance(const Hypothesis& h, const std::array<Expectation, 3>& axes) {
+  Matrix3 out;
+  for (int i = 0; i < 3; ++i) {
+    for (int j = 0; j <= i; ++j) out(i, j) = out(j, i) = h.gaussian.covariance(axes[i].row, axes[j].row);
+    out(i, i) += 1.0 + axes[i].second_order;
   }
   return out;
 }

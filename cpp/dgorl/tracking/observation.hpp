@@ -34,11 +34,18 @@ struct Observation {
   RowKey key = {};
 };
 
-// A known or measured pose of b relative to a.
+// A known or measured pose of the member b relative to the member a.
 struct PoseObservation {
   SensorPlace a, b;
   PoseLink link;
   RowKey key;
+};
+
+struct FixObservation {
+  SensorPlace place;
+  Fix fix;
+  // A known initial pose is a single fix without a source. It is in the factor graph too, under this key.
+  std::optional<RowKey> key = {};
 };
 
 // The pose of a sensor in the common frame, with the derivatives of its x, y and heading by the states.
@@ -69,5 +76,12 @@ Expectation expect(const Mixture& mixture, const Hypothesis& hypothesis, const O
 // Returns the three axes of a relative pose, each divided by its standard deviation.
 std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& hypothesis,
                                   const PoseObservation& observation);
+
+// Returns the product of `whiten` with x, y and the heading of a fix, without its lasting error.
+std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& hypothesis,
+                                  const FixObservation& observation, const Matrix3& whiten);
+
+// Returns the covariance of the three whitened innovations of a relative pose or a fix.
+Matrix3 innovation_covariance(const Hypothesis& hypothesis, const std::array<Expectation, 3>& axes);
 
 }  // namespace dgorl

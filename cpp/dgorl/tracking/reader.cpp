@@ -1,8 +1,10 @@
 #include "dgorl/tracking/reader.hpp"
 
+#include <Eigen/LU>
 #include <algorithm>
 
 #include "dgorl/links/nlos.hpp"
+#include "dgorl/motion/relative.hpp"
 
 namespace dgorl {
 namespace {
@@ -136,11 +138,15 @@ std::vector<double> Reader::inputs(double from, double to) const {
       add(link.a, link.b, link.stamp_a, link.stamp_b, link.is_measured);
       add_all(link.delta, link.information);
     }
+  for (const Fix& fix : component_.fixes)
+    if (fix.stamp > from && fix.stamp <= to) {
+      add(fix.member, fix.stamp, fix.has_heading);
+      add_all(fix.pose, fix.covariance, fix.antenna);
+    }
   return out;
 }
 
 SensorPlace Reader::place(const Mixture& mixture, int member, double stamp, int source) const {
-  if (member < 0) return {mixture.size()};
   if (mixture.members[member].is_beacon) return {member};
   const Segment& segment = *component_.members[member].segment;
   const double reached = mixture.members[member].stamp;
@@ -216,10 +222,30 @@ std::vector<PoseObservation> Reader::poses(const Mixture& mixture, double from, 
   std::vector<PoseObservation> out;
   if (mixture.is_coasting) return out;
   for (const PoseLink& link : component_.links)
-    if (link.stamp_b > from && link.stamp_b <= std::min(to, mixture.members[link.b].stamp) &&
-        (link.a < 0 || link.stamp_a <= mixture.members[link.a].stamp))
+    if (link.stamp_b > from && link.stamp_b <= std::min(to, mixture.members[link.b].stamp) && link.a >= 0 &&
+        link.stamp_a <= mixture.members[link.a].stamp)
       out.push_back({place(mixture, link.a, link.stamp_a, -1), place(mixture, link.b, link.stamp_b, -1), link,
                      component_.key_of(link)});
+  return out;
+}
+
+std::vector<FixObservation> Reader::fixes(const Mixture& mixture, double from, double to) const {
+  std::vector<FixObservation> out;
+  if (mixture.is_coasting || !mixture.has_world) return out;
+  const auto is_due = [&](int member, double stamp) {
+    return stamp > from && stamp <= std::min(to, mixture.members[member].stamp);
+  };
+  for (const PoseLink& link : component_.links) {
+    if (link.a >= 0 || !is_due(link.b, link.stamp_b)) continue;
+    const Matrix3 covariance = rotate_covariance(link.delta.z(), link.information.inverse());
+    const Fix fix{link.b, link.stamp_b, link.delta, covariance, true};
+    out.push_back({place(mixture, fix.member, fix.stamp, -1), fix, component_.key_of(link)});
+  }
+  for (const Fix& fix : component_.fixes) {
+    if (!is_due(fix.member, fix.stamp)) continue;
+    out.push_back({place(mixture, fix.member, fix.stamp, -1), fix});
+    out.back().place.antenna = fix.antenna;
+  }
   return out;
 }
 

@@ -40,6 +40,8 @@ class Reader {
   // Returns the scalar measurements that the poses of the mixture's members have reached.
   std::vector<Observation> observations(const Mixture& mixture, double from, double to) const;
   std::vector<PoseObservation> poses(const Mixture& mixture, double from, double to) const;
+  // Returns the fixes and the known initial poses.
+  std::vector<FixObservation> fixes(const Mixture& mixture, double from, double to) const;
   // Returns the sightings in time order.
   std::vector<Sighting> sightings(const Mixture& mixture, double from, double to) const;
 

@@ -44,6 +44,12 @@ void switch_off(Mixture& mixture, int member) {
     h.gaussian.fade(mixture.state_of(bias), 0.0, h.prior_of(mixture.model->parameters[bias]).variance);
 }
 
+void place_by_fix(Mixture& mixture, int member, bool has_heading) {
+  TrackedMember& placed = mixture.members[member];
+  placed.fix_sources[has_heading].stamp = placed.stamp;
+  placed.odometry_record.awaited = kConfirmations;
+}
+
 void confirm_restarted(Mixture& mixture, double since) {
   for (int member = 0; member < mixture.size(); ++member) {
     int& awaited = mixture.members[member].odometry_record.awaited;
@@ -51,7 +57,7 @@ void confirm_restarted(Mixture& mixture, double since) {
     const Votes votes = count_votes(mixture, member, since);
     if (!votes.agree())
       awaited = kConfirmations;
-    else if (votes.is_fresh)
+    else if (votes.is_fresh || mixture.members[member].is_fixed_since(since - kMeasuredWithin))
       --awaited;
   }
 }

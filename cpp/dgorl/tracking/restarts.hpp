@@ -1,5 +1,5 @@
-// Members that stay in their place while they are switched off. Somebody may have moved them meanwhile, so
-// their poses are unconfirmed until fresh measurements agree.
+// Poses that are unconfirmed until fresh measurements agree. A member may have been moved while it was
+// switched off, and the fix that has given it its pose may be wrong.
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"
@@ -11,5 +11,8 @@ void switch_off(Mixture& mixture, int member);
 
 // Counts the measurements after a time [s] toward the confirmation of the members that have restarted.
 void confirm_restarted(Mixture& mixture, double since);
+
+// Notes that a fix has given a member its pose, which its links must confirm as after a restart.
+void place_by_fix(Mixture& mixture, int member, bool has_heading);
 
 }  // namespace dgorl

@@ -6,6 +6,7 @@
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/fixes.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/splitting.hpp"
@@ -62,6 +63,7 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       const double until = std::min(end, limits[k]);
       if (member.stamp >= until) continue;
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
+      add_travel(member, steps[k].delta);
       weigh_repeats(mixture, k, steps[k]);
       member.odometry_record.senses_turn = component.members[k].segment->senses_turn(until);
       if (steps[k].sum.is_off) switch_off(mixture, k);
@@ -91,8 +93,8 @@ int find_scale_state(const Mixture& mixture, const Component& component) {
 // What the links of the last seconds can show.
 struct LinkEvidence {
   std::vector<char> is_measured;
-  // Whether a member has ranges whose blockage is modeled. Without them, a failure of its odometry would only
-  // stand in for the errors of its links.
+  // Whether a member has fixes, or ranges whose blockage is modeled. Without them, a failure of its odometry
+  // would only stand in for the errors of its links.
   std::vector<char> is_ranged;
   bool has_shadowing = false;
 };
@@ -108,6 +110,8 @@ LinkEvidence find_evidence(const Mixture& mixture, const Component& component, d
     if (source.can_be_blocked) out.is_ranged[link.key[1]] = out.is_ranged[link.key[2]] = 1;
     out.has_shadowing |= component.sources[number].type == FactorType::kRssi && source.slow > 0.0;
   }
+  for (int k = 0; k < mixture.size(); ++k)
+    if (mixture.members[k].is_fixed_since(now - kMeasuredWithin)) out.is_measured[k] = out.is_ranged[k] = 1;
   return out;
 }
 
@@ -205,6 +209,19 @@ void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vec
       track.jumps(a, b) += has_jumped(a, b) || has_jumped(b, a);
 }
 
+// Corrects a track with a fix, and counts a jump for each member that it moves too far in the world.
+void correct_with_fix(Track& track, const FixObservation& z) {
+  Mixture& mixture = track.mixture;
+  std::vector<Vector3> before;
+  for (int k = 0; k < mixture.size(); ++k) before.push_back(mixture.graph_pose(mixture.best(), k));
+  correct(mixture, z, !track.aside[z.fix.member].holds_at(z.fix.stamp));
+  for (int k = 0; k < mixture.size(); ++k) {
+    const Vector3 change = mixture.graph_pose(mixture.best(), k) - before[k];
+    track.jumps(k, k) += change.head<2>().norm() > mixture.model->jump_distance ||
+                         std::abs(wrap(change.z())) > mixture.model->jump_angle;
+  }
+}
+
 // A robot whose ranges are all too long may have been moved by about as much, instead of being behind an
 // obstacle. That branch has no pose to follow, so only its second moment is added.
 void add_kidnappings(const Track& track, Poses& poses) {
@@ -273,7 +290,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   Mixture& mixture = track.mixture;
   const std::int64_t keyframe = keyframe_before(track.stamp);
   const auto is_used = [&](int a, int b, double stamp) {
-    return (a < 0 || !track.aside[a].holds_at(stamp)) && !track.aside[b].holds_at(stamp);
+    return !track.aside[a].holds_at(stamp) && !track.aside[b].holds_at(stamp);
   };
   begin_keyframe(track, component, keyframe, to);
   std::vector<Pose> expected = mean_poses(mixture);
@@ -282,6 +299,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
     const double from = std::exchange(track.stamp, step_end(track.stamp, to));
     mixture.begin_step(find_scale_state(mixture, component));
     const std::vector<int> arrived = move_members(mixture, component, track.stamp, expected);
+    for (const FixObservation& z : reader.fixes(mixture, from, track.stamp)) correct_with_fix(track, z);
     for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
     for (const Observation& z : reader.observations(mixture, from, track.stamp)) {

@@ -16,7 +16,9 @@ struct Track {
   Mixture mixture;
   double stamp;
   std::vector<Aside> aside;
-  Eigen::MatrixXi jumps;  // how often the pose of each pair has jumped since the last checkpoint
+  // How often the pose of each pair has jumped since the last checkpoint. The diagonal is for the world
+  // poses.
+  Eigen::MatrixXi jumps;
   std::vector<Tag> tags = {};
 
   // Returns the sum over the links of their squared, normalized sums of innovations since the last

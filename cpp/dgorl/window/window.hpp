@@ -76,6 +76,16 @@ struct PoseLink {
 using RowKey = std::array<double, 6>;
 RowKey key_of(const Measurement& row, std::size_t source);
 
+// A measured position or pose of a member in the world frame. Only the tracker reads it.
+struct Fix {
+  int member;
+  double stamp;
+  Vector3 pose;
+  Matrix3 covariance;  // in the axes of the world
+  bool has_heading;
+  Vector2 antenna = Vector2::Zero();
+};
+
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
 // `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
 struct Component {
@@ -85,6 +95,7 @@ struct Component {
   double rssi_at_1m, exponent;
   std::vector<Source> sources = {};
   std::vector<PoseLink> links = {};
+  std::vector<Fix> fixes = {};
   std::vector<Radio> radios = {};     // sorted by name
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
 

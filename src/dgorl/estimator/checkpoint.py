@@ -73,6 +73,10 @@ class Checkpoint:
     """Each robot's calibration when it was last proven."""
     radios: Radios = field(default_factory=Radios)
     """When each radio last had a range, and which ones have fallen silent."""
+    distrusted: Mapping[str, float] = field(default_factory=dict)
+    """The robots whose fixes their peers have contradicted, with the time in seconds at which that began."""
+    moved_world_at: float | None = None
+    """If this checkpoint has given up the world frame, the time in seconds from which the fixes show another one."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -138,7 +142,9 @@ class Checkpoint:
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
             self._follower.append(
-                Follower(self.stamp, self.tracks, low, self.health.valid_from, self.alone, self.coasting)
+                Follower(
+                    self.stamp, self.tracks, low, self.health.valid_from, self.alone, self.coasting, self.distrusted
+                )
             )
         return self._follower[0]
 

@@ -46,6 +46,9 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
     faulty = health.valid_from.keys() & previous.health.in_state(HealthState.SUSPECTED).keys()
     # Hypotheses that rest on data from before a fault are dropped.
     restarted = {key for key, since in health.valid_from.items() if since >= step.now - 2 * CHECKPOINT_INTERVAL}
+    # So are those of a component that has gained or lost the world frame.
+    if step.view.has_fixes(previous.stamp - CHECKPOINT_INTERVAL, step.now):
+        restarted |= _select_in_world(previous.tracks) ^ _select_in_world(followed.tracks)
     jumps = add_jumps(previous, followed.runs, step.view.given.status)
     concluded = replace(
         previous,
@@ -59,6 +62,10 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         failed=frozenset(),
     )
     return concluded.with_accidents_of(followed.tracks, step.view.horizon(step.now)).without_accidents_of(faulty)
+
+
+def _select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
+    return {key for track in tracks if track.component.has_world for key in track.component.segments}
 
 
 def _continue_without(followed: Followed, faulty: Set[SegmentKey], step: Step) -> tuple[Track, ...]:

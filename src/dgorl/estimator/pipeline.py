@@ -12,6 +12,7 @@ from dataclasses import replace
 from dgorl.estimator.calibration.update import calibrate, remember_calibration
 from dgorl.estimator.challenges.run import run_challenges
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.fixes.disputes import settle_disputes
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
@@ -62,7 +63,8 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
         challenged = run_challenges(calibrated, calibrated.applied_to(view), failures)
-        remembered = remember_calibration(challenged)
+        settled = settle_disputes(challenged, followed.runs)
+        remembered = remember_calibration(settled)
         parted = part_components(remembered, calibrated.applied_to(view))
         merged = search_and_merge(parted, parted.applied_to(view), disowned, failures)
 

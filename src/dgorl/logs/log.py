@@ -21,6 +21,7 @@ from dgorl.measurements import (
     ClockKey,
     ClockReading,
     Displacement,
+    Fix,
     FramePose,
     Height,
     Measurement,
@@ -237,6 +238,8 @@ def _order(measurement: Measurement) -> tuple[Any, ...]:
             return (m.stamp, 2 + len(KINDS), m.reference, m.robot, m.x, m.y, m.theta, m.covariance, m.prior)
         case Height():
             return (m.stamp, 3 + len(KINDS), m.robot, m.z, m.sigma or 0.0)
+        case Fix():
+            return (m.stamp, 4 + len(KINDS), m.order)
         case YawRate():
             return (m.stamp, -1, m.robot, m.yaw_rate)
     values, rank = values_of(m), 2 + KINDS.index(kind_of(m))

@@ -24,6 +24,7 @@ from dgorl.measurements import (
     SMALLEST_SIGMA,
     Bearing,
     Displacement,
+    Fix,
     Height,
     Measurement,
     Odometry,
@@ -218,7 +219,7 @@ def values_of(reading: Scalar) -> Values:
 
 def robots_of(measurement: Measurement) -> tuple[str, ...]:
     """Return the robots that a measurement names, starting with the one that took it."""
-    if isinstance(measurement, Odometry | Displacement | Height | YawRate):
+    if isinstance(measurement, Odometry | Displacement | Height | YawRate | Fix):
         return (measurement.robot,)
     if isinstance(measurement, RelativePose):
         return (measurement.reference, measurement.robot)

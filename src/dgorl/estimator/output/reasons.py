@@ -49,6 +49,14 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "{robot} is or was switched off, and no measurement has confirmed its pose yet",
         "switch {robot} on, and bring a peer into its line of sight",
     ),
+    ReasonCode.FIX_UNCONFIRMED: (
+        "a fix has given {robot} its pose, and the ranges have not confirmed that pose",
+        "check the fixes of {robot}, and bring a peer into its line of sight",
+    ),
+    ReasonCode.FIX_DISPUTED: (
+        "the fixes of {robot} contradict the earlier ones, and nothing shows which are right",
+        "relocalize {robot} if its fixes are wrong; otherwise they are accepted after a minute",
+    ),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (
         "the peer is outside the neighborhood that this robot estimates",
         "come into range, or raise `neighbourhood`",

@@ -38,6 +38,10 @@ from dgorl.se2 import Array
 _ORIGIN = np.zeros(3)
 _CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-3
+_LOSSES = {
+    ReasonCode.OWN_ODOMETRY_LATE: TeamFrameStatus.OWN_ODOMETRY_LATE,
+    ReasonCode.FIX_DISPUTED: TeamFrameStatus.FIX_DISPUTED,
+}
 
 
 def has_surveyed_world(configuration: Configuration) -> bool:
@@ -63,12 +67,20 @@ class TeamFrame:
     def __init__(self) -> None:
         self.robots: set[str] = set()
         self.world_since = inf
-        """The time of the earliest known initial pose, in seconds."""
+        """The time of the earliest fix or known initial pose, in seconds."""
+        self.fixed_since = inf
+        """That of the earliest fix."""
         self._is_live = False
         self._announced: dict[str, dict[int, list[FramePose]]] = {}
         self._origins: dict[SegmentKey, tuple[int, Array]] = {}
         """The reference's odometry pose at a keyframe, which replaces the odometry that the store has dropped."""
         self._old_starts: defaultdict[str, set[float]] = defaultdict(set)
+
+    def add_world_pose(self, stamp: float, *, is_fix: bool) -> None:
+        """Note a fix or a known initial pose at ``stamp`` seconds, from which on the team frame is the world's."""
+        self.world_since = min(self.world_since, stamp)
+        if is_fix:
+            self.fixed_since = min(self.fixed_since, stamp)
 
     def add_bundle(self, announced: FramePose | None) -> None:
         """Note a bundle of a live robot, with the pose that it announces, if any.
@@ -78,6 +90,8 @@ class TeamFrame:
         self._is_live = True
         if announced is None:
             return
+        if announced.covariance is not None and self.world_since == inf:  # The fixes were before this robot's time.
+            self.world_since = -inf
         epochs = self._announced.setdefault(announced.robot, {})
         known = epochs.setdefault(announced.epoch, [])
         if announced not in known:
@@ -117,13 +131,16 @@ class TeamFrame:
         if not is_world and reference is None:
             return TeamFrameStatus.NO_REFERENCE
         frame = WORLD if is_world else f"{reference}/odom"
-        finish = partial(compose_team_pose, frame, self.count_jumps(view, team, estimate), limits)
+        jumps = self.count_jumps(view, team, estimate)
+        finish = partial(compose_team_pose, frame, jumps, limits)
         if not is_world and reference == ego:
             if (carrier := self.carrier(view, team, own, now)) is None:
                 return TeamFrameStatus.NO_REFERENCE
             return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
         if own.key in team.suspects or own.key in team.excluded:
             return TeamFrameStatus.INCONSISTENT
+        if is_world and WORLD in estimate and self.fixed_since <= now:
+            return partial(find_site_pose, estimate[WORLD], jumps, limits)
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
         status = TeamFrameStatus.NO_REFERENCE
@@ -184,7 +201,8 @@ class TeamFrame:
         for each in self._announced.get(robot, {}).get(segment.key.epoch, ()):
             # The store shifts odometry by the configured lag, whereas a world pose is that of the robot itself.
             stamp = each.stamp + offset + (view.configuration.motion.lag if each.covariance is None else 0.0)
-            if since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
+            is_of_frame = (each.covariance is not None) == self.is_world(view, now)
+            if is_of_frame and since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
                 usable.append((min(max(stamp, since), until), each))
         for stamp, each in usable[-2:]:
             yield _Known(stamp, np.array([each.x, each.y, each.theta]), each.covariance, *core.locate(stamp))
@@ -282,10 +300,19 @@ def _through(
 ) -> TeamPose | TeamFrameStatus:
     """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
     if seen.status not in (Status.TRACKED, Status.POSITION):
-        is_late = seen.reason_code is ReasonCode.OWN_ODOMETRY_LATE
-        return TeamFrameStatus.OWN_ODOMETRY_LATE if is_late else TeamFrameStatus.NOT_LOCATED
+        return _LOSSES.get(seen.reason_code, TeamFrameStatus.NOT_LOCATED)
     uncertain_start = [Step(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
     return finish(carrier.pose, [*uncertain_start, step_from(seen, carrier.predicted)])
+
+
+def find_site_pose(world: PeerEstimate, jumps: int, limits: StatusLimits) -> TeamPose | TeamFrameStatus:
+    """Return the ego's pose in a world frame that fixes give. Its origin may be anywhere, so no distance counts."""
+    if world.status is Status.UNOBSERVABLE and world.reason_code is not ReasonCode.POSITION_UNCERTAIN:
+        return _LOSSES.get(world.reason_code, TeamFrameStatus.NOT_LOCATED)
+    pose, tangent = step_from(world, _CERTAIN)
+    if not is_tracked(_ORIGIN, tangent, limits):
+        return _LOSSES.get(world.reason_code, TeamFrameStatus.UNCERTAIN)
+    return TeamPose(WORLD, pose, rotate_covariance(pose[2], tangent), tangent, jumps)
 
 
 def located_by_odometry(estimate: Estimate) -> set[str]:

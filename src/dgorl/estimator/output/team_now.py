@@ -20,6 +20,7 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
+from dgorl.estimator.fixes.sources import Verdicts
 from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
@@ -82,6 +83,10 @@ class TeamNow(Deferring):
     """The coarse poses of the components that have parted, newest first."""
     faults: tuple[SensorFault, ...] = ()
     """The radios that are silent at the underlying checkpoint."""
+    verdicts: Verdicts = field(default_factory=Verdicts)
+    """The tracker's verdicts on the sources of fixes."""
+    wrong_fixes: Mapping[str, float] = field(default_factory=dict)
+    """See ``Estimate.wrong_fixes``."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

@@ -18,6 +18,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.idle import has_no_motion
+from dgorl.estimator.fixes.disputes import find_verdicts, find_wrong_fixes
 from dgorl.estimator.graph.component import Step, with_links
 from dgorl.estimator.graph.propagation import TeamState, team_state
 from dgorl.estimator.health.state import HealthState
@@ -90,8 +91,11 @@ class Updates:
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
+        verdicts = find_verdicts(runs)
         return changed(
             self._team,
+            verdicts=verdicts,
+            wrong_fixes=find_wrong_fixes(checkpoint, verdicts, view, now),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
             suspects=suspects,

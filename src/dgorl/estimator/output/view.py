@@ -106,7 +106,15 @@ class RobotView:
             peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         about_team = dict(view.rejected), graph, team.clocks, team.formation
-        estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
+        estimate = Estimate(
+            self._robot,
+            self._now,
+            peers,
+            *about_team,
+            twist=self._twist,
+            stalled=self._is_stalled,
+            wrong_fixes=team.wrong_fixes,
+        )
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
 
     def _world(self) -> PeerEstimate | None:
@@ -115,7 +123,7 @@ class RobotView:
         if state is None or self._own is None:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
-        if fault := self._fault(self._own, state.unconfirmed, ReasonCode.SWITCHED_OFF):
+        if fault := self._dispute(self._own) or self._lacking_confirmation(self._own, state.unconfirmed):
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)
 
@@ -155,7 +163,7 @@ class RobotView:
             assert own is not None
             peer, reason = estimate_tag(*seen[name], self._robot, self._twist, view.configuration, now)
             fault = self._fault(own, self._team.suspects, ReasonCode.SUSPECTED)
-            fault = fault or self._fault(own, self._unconfirmed, ReasonCode.SWITCHED_OFF)
+            fault = fault or self._lacking_confirmation(own, self._unconfirmed)
             if fault is None and self._robot in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=self._robot)
             if fault is not None:
@@ -234,7 +242,7 @@ class RobotView:
         if (seen := self._relative.get(segment.key)) is not None:
             if fault is None and name in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
-            fault = fault or self._fault(segment, self._unconfirmed, ReasonCode.SWITCHED_OFF)
+            fault = fault or self._lacking_confirmation(segment, self._unconfirmed)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
             return self._from_tracker(own, segment, seen, age)
@@ -409,6 +417,24 @@ class RobotView:
             return None
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(code, robot=robot)
+
+    def _lacking_confirmation(self, segment: Segment, unconfirmed: frozenset[SegmentKey]) -> Reason | None:
+        """Return the reason to report if the pose of the peer or the observer rests on a restart or a fix alone."""
+        reason = self._fault(segment, unconfirmed, ReasonCode.SWITCHED_OFF)
+        if reason is None:
+            return None
+        fixes = self._view.fixes.get(reason.data["robot"])
+        is_fixed = fixes is not None and fixes.between(self._now - self._view.given.status.age, self._now)
+        is_restart = self._view.given.motion.stays_when_off and not is_fixed
+        return reason if is_restart else replace(reason, code=ReasonCode.FIX_UNCONFIRMED)
+
+    def _dispute(self, own: Segment) -> Reason | None:
+        """Return the reason to report if fixes dispute the ego's world pose."""
+        verdicts = self._team.verdicts
+        if not verdicts.disputes(own.key):
+            return None
+        robot = verdicts.wrong[0].key.robot if verdicts.is_world_disputed else self._robot
+        return because(ReasonCode.FIX_DISPUTED, robot=robot)
 
     def _coasting_with(self, key: SegmentKey) -> TeamState | None:
         """Return the newest coarse poses that relate the ego to a member from which it has parted."""

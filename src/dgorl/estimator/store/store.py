@@ -20,6 +20,7 @@ import numpy as np
 from dgorl import _core
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import SegmentKey, Trajectory, motion_values
@@ -32,6 +33,7 @@ from dgorl.measurements import (
     BODY_ORIGIN,
     WORLD,
     Displacement,
+    Fix,
     Height,
     Measurement,
     Movement,
@@ -72,6 +74,7 @@ class MeasurementStore:
         }
         self.poses: list[RelativePose] = []
         self.heights: dict[str, Heights] = {}
+        self.fixes: dict[str, Fixes] = {}
         self.numbers: dict[SegmentKey, int] = {}
         self.named: dict[str, tuple[float, float]] = {}
         self.driven: dict[str, tuple[float, float]] = {}
@@ -98,6 +101,7 @@ class MeasurementStore:
             tables=MappingProxyType(self.tables),
             poses=self.poses,
             heights=MappingProxyType(self.heights),
+            fixes=MappingProxyType(self.fixes),
             beacons=self._beacons,
             named=MappingProxyType(self.named),
             driven=MappingProxyType(self.driven),
@@ -141,6 +145,8 @@ class MeasurementStore:
             trajectory.forget(int(np.floor(before * KEYFRAMES_PER_SECOND)))
         for heights in self.heights.values():
             heights.forget(before)
+        for fixes in self.fixes.values():
+            fixes.keep(before, inf)
         for gyro in self._gyros.values():
             gyro.forget(before)
         for table in self.tables.values():
@@ -158,6 +164,8 @@ class MeasurementStore:
         self.last_accepted = ()
         for heights in self.heights.values():
             heights.rewind(since)
+        for fixes in self.fixes.values():
+            fixes.keep(-inf, since)
         for gyro in self._gyros.values():
             gyro.rewind(since)
         for trajectory in self.trajectories.values():
@@ -214,6 +222,8 @@ class MeasurementStore:
             return self.poses[index : index + 1] == [m]
         if isinstance(m, Movement | YawRate) and m.robot in self._gyros:
             return self._gyros[m.robot].has(m)
+        if isinstance(m, Fix):
+            return m.robot in self.fixes and self.fixes[m.robot].has(m)
         if isinstance(m, Height):
             return m.robot in self.heights and self.heights[m.robot].has(m)
         return isinstance(m, Movement) and m.robot in self.trajectories and self.trajectories[m.robot].has(m)
@@ -254,6 +264,7 @@ class MeasurementStore:
         raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
         team_changed = min([*earliest_change, *raw])
         earliest_change += [self._fuse(robot, team_changed) for robot in sorted(self._gyros)]
+        earliest_change += starmap(self._take_fixes, _by_robot(by_class[Fix]).items())
         for pose in by_class[RelativePose]:
             bisect.insort(self.poses, pose, key=_pose_order)
             earliest_change.append(pose.stamp)
@@ -263,6 +274,16 @@ class MeasurementStore:
             table.core.assign_segments(self._cores)
         self._mark_gyro_rests()
         return min(earliest_change)
+
+    def can_have_fixes(self, name: str) -> bool:
+        """Return whether a name is that of a robot, and not of a tag or a beacon."""
+        return name not in self._tags and name not in self.configuration.beacons
+
+    def _take_fixes(self, robot: str, fixes: Sequence[Fix]) -> float:
+        if self.can_have_fixes(robot):
+            return self.fixes.setdefault(robot, Fixes()).add(fixes)
+        self.rejected[f"fixes of {robot}, which is a tag or a beacon"] += len(fixes)
+        return inf
 
     def _add_sightings(self, by_class: dict[type, list[Any]]) -> None:
         """Add the range and the bearing of each relative pose of a tag to the lists of their classes."""

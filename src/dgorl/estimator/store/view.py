@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
-from math import inf
+from math import inf, nextafter
 from sys import float_info
 from typing import TYPE_CHECKING
 
@@ -15,10 +15,12 @@ from dgorl import _core
 from dgorl.configuration import Configuration, Place
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments
 from dgorl.estimator.store.tables import Rows, Table
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.measurements import START_SIGMA, WORLD, RelativePose
+from dgorl.measurements import START_SIGMA, WORLD, Fix, RelativePose
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
@@ -49,6 +51,7 @@ class MeasurementView:
     tables: Mapping[str, Table]
     poses: Sequence[RelativePose]
     heights: Mapping[str, Heights]
+    fixes: Mapping[str, Fixes]
     beacons: Beacons | None
     named: Mapping[str, tuple[float, float]]
     driven: Mapping[str, tuple[float, float]]
@@ -139,6 +142,22 @@ class MeasurementView:
     def core_of(self, key: SegmentKey) -> _core.Segment:
         """Return the keyframes and odometry of a segment."""
         return self.trajectories[key.robot].cores[key]
+
+    def has_fixes(self, low: float, high: float) -> bool:
+        """Return whether any robot has a fix from ``low`` to ``high`` seconds."""
+        return any(fixes.between(low, high) for fixes in self.fixes.values())
+
+    def fixes_on(self, key: SegmentKey, low: float, high: float) -> list[Fix]:
+        """Return the fixes on a segment from ``low`` to ``high`` seconds. An initial pose moves to its start."""
+        if (fixes := self.fixes.get(key.robot)) is None:
+            return []
+        core = self.core_of(key)
+        covered = fixes.between(max(low, key.begin), core.covered_until(high))
+        if covered or not low <= key.begin < high:
+            return [fix for fix in covered if not core.is_off(fix.stamp)]
+        ends = [each.end for each in self.trajectories[key.robot].segments if each.key.begin < key.begin]
+        since = max([key.begin - STORE.start_delay_s, *ends])
+        return [replace(fix, stamp=key.begin) for fix in fixes.between(nextafter(since, inf), key.begin)[-1:]]
 
     def next_odometry(self, after: float) -> float:
         """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, field
-from math import inf, nextafter
+from dataclasses import dataclass, field, replace
+from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
+from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
 from dgorl.estimator.graph.stretches import leave_out_blocked
+from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -35,6 +37,10 @@ class Follower:
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
     coasting: Sequence[Track] = ()
+    distrusted: Collection[str] = ()
+    """The robots whose fixes must not merge them with others."""
+    _fixed: dict[int, Sequence[Track]] = field(default_factory=dict, init=False)
+    """The tracks after the merges that fixes have caused up to each whole second."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
     """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
 
@@ -42,6 +48,7 @@ class Follower:
         """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
         if self._started is not None and since <= self._started[1]:
             self._started = None
+        self._fixed = {second: tracks for second, tracks in self._fixed.items() if second < since}
 
     def free(self) -> None:
         """Free the caches, which only speed up further runs."""
@@ -58,7 +65,7 @@ class Follower:
         return _run_each(step.view, self.coasting, (), step.now, failures)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
-        """Return each track at the time of ``step``. Known initial poses start their tracks at their own time."""
+        """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
         view = step.view
         now = step.now
         tracks = self.tracks
@@ -71,9 +78,37 @@ class Follower:
                 with failures.guard(link.robot for link in known):
                     started = self._start(view, links, stamp, now, failures)
                 self._started = inputs, stamp, started
+                self._fixed.clear()
             tracks = self._started[2]
             links = [link for link in links if link not in known]
+        if view.fixes:
+            begin = max((link.stamp_robot for link in known), default=self.stamp)
+            for second in range(floor(begin) + 1, floor(now) + 1):
+                if second not in self._fixed:
+                    self._fixed[second] = self._merge_fixed(replace(step, now=float(second)), tracks, links, failures)
+                tracks = self._fixed[second]
         return _run_each(view, tracks, links, now, failures)
+
+    def _merge_fixed(
+        self, step: Step, tracks: Sequence[Track], links: Sequence[Link], failures: Failures
+    ) -> Sequence[Track]:
+        """Return the tracks after the fixes of the last second have merged components with the world."""
+        now = step.now
+        skipped = {key for track in tracks if track.component.has_world for key in track.members}
+        skipped |= {key for key, since in self.valid_from.items() if now - since < HEALTH.probation_s}
+        current = (
+            key for key, each in step.segments.items() if key not in skipped and each.core.covered_until(now) >= now
+        )
+        keys = [key for key in current if step.view.fixes_on(key, now - 1.0, now)]
+        if not keys:
+            return tracks
+
+        def follow(track: Track) -> Track:
+            return track if track.stamp == now else track.run(step.view, links, now).conclude()
+
+        with failures.guard(keys):
+            tracks = merge_by_fixes(replace(step, valid_from=self.valid_from), tracks, keys, self.distrusted, follow)
+        return tracks
 
     def _start(
         self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures

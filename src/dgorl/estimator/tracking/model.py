@@ -93,6 +93,11 @@ class TrackerModel:
         """The number of each parameter in the core."""
         return {parameter: k for k, parameter in enumerate(self.priors)}
 
+    @cached_property
+    def is_surveyed(self) -> bool:
+        """Whether enough members have surveyed positions to hold the world frame."""
+        return sum(role.is_surveyed for role in self.roles) > 1
+
     def extend(self, known: Calibration, wanted: Sequence[Parameter]) -> Calibration:
         """Return an estimate that also holds the ``wanted`` parameters, with their prior given their parents."""
         values = dict(zip(known.parameters, known.values.tolist(), strict=True))

@@ -272,6 +272,19 @@ class FilterStatistics:
     tempering: float = 0.65  # fitted
     """The published odds between modes are raised to this power, because the model is not exact."""
 
+    map_error_travel_m: float = 5.0  # chosen
+    """The error of a fix with a heading comes from a map or a dock. It changes while its robot travels this far."""
+    gnss_error_time_s: float = 40.0  # chosen
+    """The error of a fix without a heading changes in this time, as that of GNSS does."""
+    gnss_shared_share: float = 0.5  # chosen
+    """All receivers on a site have this share of their variance in common."""
+    wrong_fix_sigmas: float = 5.0  # chosen
+    wrong_fix_m: float = 0.5  # chosen
+    wrong_fix_rad: float = 0.2  # chosen
+    """A wrong fix is so many σ off, and by one of these amounts. Smaller errors may come from timestamps or mounts."""
+    fix_pause_s: float = 10.0  # chosen
+    """After this time without a fix, a source is silent, and its next fix is judged without regard to the last."""
+
     tag_velocity_time_s: float = 10.0  # chosen
     """The correlation time of a tag's velocity."""
     tag_rebirth_cost: float = 12.0  # chosen

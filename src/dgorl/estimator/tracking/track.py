@@ -11,6 +11,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.fixes.sources import Verdicts, read_verdicts
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, Step, links_within
 from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance, restrict_priors
 from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
@@ -106,7 +107,20 @@ class Track:
     def run(self, view: MeasurementView, links: Sequence[Link], now: float) -> Run:
         """Follow the component to ``now`` seconds. ``links`` holds the relative poses since this track's time."""
         loaded = self.load(view, links)
+        if view.fixes and self.component.has_world:
+            loaded = self._add_fixes(loaded.copy(), view, now)
         return Run(self, now, loaded, self.core.run(loaded, now))
+
+    def _add_fixes(self, loaded: _core.Component, view: MeasurementView, now: float) -> _core.Component:
+        for k, key in enumerate(self.component.segments):
+            for fix in view.fixes_on(key, self.stamp, now):
+                loaded.add_fix(k, fix.stamp, (fix.x, fix.y), fix.theta, fix.full_covariance, fix.antenna)
+        return loaded
+
+    @property
+    def verdicts(self) -> Verdicts:
+        """The verdicts on the sources of its fixes."""
+        return read_verdicts(self.core.start(), self.members, self.stamp, is_surveyed=self.model.is_surveyed)
 
     def load(self, view: MeasurementView, links: Sequence[Link]) -> _core.Component:
         """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
@@ -165,9 +179,13 @@ class Track:
         paths = {key: path for key, path in part.paths.items() if key in members}
         return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
 
+    def without_world(self) -> Track | None:
+        """Return the track of the relative poses alone, or None if there are none."""
+        return self.part_with(set(self.component.segments))
+
     @property
     def unconfirmed(self) -> set[SegmentKey]:
-        """The robots that are switched off, or whose pose no ranges have confirmed since their restart."""
+        """The robots that are switched off, or whose pose no ranges have confirmed since their restart or first fix."""
         return {self.members[k] for k in self.core.start().unconfirmed()}
 
     def coast(self) -> Track:
@@ -262,8 +280,13 @@ class Run:
     @property
     def jumps(self) -> dict[tuple[str, str], int]:
         """How often the relative pose of each pair of robots has jumped during this run, if it has."""
-        names = [key.robot for key in self.track.component.segments]
+        names = [key.robot for key in self.track.members]
         return {(min(names[a], names[b]), max(names[a], names[b])): count for a, b, count in self.core.jumps()}
+
+    @property
+    def verdicts(self) -> Verdicts:
+        """The verdicts on the sources of its fixes."""
+        return read_verdicts(self.core, self.track.members, self.stamp, is_surveyed=self.track.model.is_surveyed)
 
     @cached
     def misfit(self) -> tuple[float, float]:

@@ -53,7 +53,7 @@ class Announcer:
             return bundle
         reference, pose = reference_of(team), None
         with suppress(MeasurementError):  # The sum of extreme values can be invalid although each value is valid.
-            if reference is None:
+            if reference is None or (latest is not None and WORLD in latest.estimate):  # Fixes give a world too.
                 pose = self._world_pose(latest)
             elif reference == bundle.robot:
                 pose = self._odometry_pose(bundle, team)

@@ -1,0 +1,118 @@
+"""Merges the components that have fixes with the world, and through it with each other."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from math import hypot
+
+import numpy as np
+
+from dgorl import se2
+from dgorl.ellipse import major_sigma
+from dgorl.errors import Undetermined
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose
+from dgorl.estimator.formation.contacts import recent_contacts
+from dgorl.estimator.graph.component import WORLD_POSES, Component, Prior, Step, single_component
+from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.graph.merging import unite
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.tracking.handover import hand_over_linked
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.tracking.tuning import TRACKING
+
+_EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
+
+
+def merge_by_fixes(
+    step: Step,
+    tracks: Sequence[Track],
+    keys: Sequence[SegmentKey],
+    distrusted: Collection[str],
+    follow: Callable[[Track], Track],
+) -> Sequence[Track]:
+    """Return the tracks after the segments ``keys`` have joined the world with their components, where they can.
+
+    ``follow`` brings a track to the time of ``step``. The fixes of ``distrusted`` robots give no relative poses.
+    """
+    waiting = sorted(keys, key=lambda key: (key.robot in distrusted, key))
+    while waiting:
+        world = next((track for track in tracks if track.component.has_world), None)
+        own = next((track for track in tracks if waiting[0] in track.paths), None)
+        members = own.members if own else waiting[:1]
+        usable = [key for key in waiting if key in members and (world is None or key.robot not in distrusted)]
+        waiting = [key for key in waiting if key not in members]
+        with suppress(Undetermined):  # The parts then stay apart.
+            if usable and (merged := _merge(step, own and follow(own), world and follow(world), usable)):
+                tracks = [*(track for track in tracks if track not in (own, world)), *merged]
+    return tracks
+
+
+def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[SegmentKey]) -> list[Track]:
+    """Return the tracks that replace the given ones, or none if the fixes of ``keys`` are not enough."""
+    component = _with_covariance(step, own) if own else _dead_reckon(step, keys[0])
+    found = find_world_pose(step, component, keys)
+    if found is None or found.sigma > TRACKING.parting_sigma_m:
+        return []
+    if world is None:
+        return [_start(step, component, found, _EMPTY_WORLD, [own])]
+    known = _with_covariance(step, world)
+    sigmas = _measure_sigmas(known)
+    pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
+    near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
+    # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
+    limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else TRACKING.parting_sigma_m
+    if hypot(found.sigma, min(near or sigmas.values())) <= limit:
+        return [_start(step, component, found, known, [own, world])]
+    if min(sigmas.values()) <= 2 * found.sigma:
+        return []
+    # Only one track has the world, and the other one's has drifted.
+    return [_start(step, component, found, _EMPTY_WORLD, [own]), *filter(None, [world.without_world()])]
+
+
+def _with_covariance(step: Step, track: Track) -> Component:
+    size = 3 * len(track.component.segments)
+    _, covariance = track.graph_state(step.view)
+    return replace(track.component, covariance=covariance[:size, :size])
+
+
+def _dead_reckon(step: Step, key: SegmentKey) -> Component:
+    since = max(step.low, step.valid_from.get(key, step.low))
+    return replace(single_component(step.segments[key], since, step.now), covariance=np.zeros((3, 3)))
+
+
+def _measure_sigmas(component: Component) -> dict[SegmentKey, float]:
+    """Return the largest standard deviation of each member's position, in meters."""
+    assert component.covariance is not None
+    variances = component.covariance.diagonal()
+    sigmas = major_sigma(variances[::3], component.covariance.diagonal(1)[::3], variances[1::3])
+    return dict(zip(component.segments, sigmas.tolist(), strict=True))
+
+
+def _start(step: Step, own: Component, found: WorldPose, known: Component, before: Sequence[Track | None]) -> Track:
+    """Return the track of the components ``own`` and ``known``, as if ``found`` were a known initial pose."""
+    assert own.covariance is not None
+    # The tracker takes the next fixes for new information, although they have nearly the same error.
+    tangent = TRACKING.linked_variance_factor * found.tangent
+    poses = np.array([own.sequences[key].poses[-1] for key in own.segments])
+    index = own.segments.index(found.key)
+    relative, spread = relative_covariance(poses, own.covariance, index, range(len(poses)))
+    spread[3 * index : 3 * index + 3] = 0.0
+    spread[:, 3 * index : 3 * index + 3] = 0.0
+    back = se2.adjoint(se2.inverse(relative)).reshape(-1, 3)
+
+    whole = unite(known, own, se2.compose(found.pose, se2.inverse(poses[index])))
+    is_own = np.repeat([key in own.sequences for key in whole.segments], 3)
+    covariance = np.zeros((len(is_own), len(is_own)))
+    covariance[np.ix_(is_own, is_own)] = spread + back @ tangent @ back.T
+    covariance[np.ix_(~is_own, ~is_own)] = known.covariance
+    keyframe = own.sequences[found.key].last
+    prior = Prior(keyframe, WORLD_KEY, (found.key,), found.pose[None], np.linalg.inv(tangent), np.zeros(3))
+    whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
+
+    track = hand_over_linked(step.view, whole, step.now, list(filter(None, before)), is_known=True)
+    for key, has_heading in found.sources if known.segments else ():
+        track = replace(track, core=track.core.start().place_by_fix(track.members.index(key), has_heading))
+    return track

@@ -1,0 +1,22 @@
+"""The tuning values for fixes. The model of their errors is in ``tracking.statistics``."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class FixTuning:
+    """Values that are the same for every team."""
+
+    aligned_s: float = 30.0
+    """Positions without a heading are aligned with the paths of this many seconds, over which odometry is rigid."""
+    heading_sigma_rad: float = 0.3
+    """A component joins the world once its rotation is known this well, so that the tracker can linearize it."""
+    outlier_s: float = 1.5
+    """Fixes that are wrong for a shorter time are only left out, and not reported."""
+    patience_s: float = 60.0
+    """A source that only odometry contradicts is believed after this time, in which its robot could relocalize."""
+
+
+FIXES = FixTuning()

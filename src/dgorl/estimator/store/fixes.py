@@ -1,0 +1,54 @@
+"""The stored fixes of one robot."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Iterable
+from math import inf
+from operator import attrgetter
+
+from dgorl.estimator.store.selection import second
+from dgorl.measurements import Fix
+
+_STAMP = attrgetter("stamp")
+
+
+class Fixes:
+    """Keeps the first fix with a heading and the first without one in each second. More would repeat the same error."""
+
+    def __init__(self) -> None:
+        self._kept: list[Fix] = []
+
+    def has(self, fix: Fix) -> bool:
+        """Return whether this fix, or one that takes precedence, was added before."""
+        rival = self._find_rival(fix)
+        return rival is not None and (rival.stamp < fix.stamp or rival.order <= fix.order)
+
+    def add(self, fixes: Iterable[Fix]) -> float:
+        """Add fixes in any order, and return the earliest time in seconds that changed."""
+        changed = inf
+        for fix in fixes:
+            if self.has(fix):
+                continue
+            if rival := self._find_rival(fix):
+                self._kept.remove(rival)
+            insort(self._kept, fix, key=_order)
+            changed = min(changed, fix.stamp)
+        return changed
+
+    def between(self, low: float, high: float) -> list[Fix]:
+        """Return the fixes from ``low`` to ``high`` seconds, inclusive, in time order."""
+        return self._kept[bisect_left(self._kept, low, key=_STAMP) : bisect_right(self._kept, high, key=_STAMP)]
+
+    def keep(self, low: float, high: float) -> None:
+        """Drop the fixes outside this span of seconds."""
+        self._kept = self.between(low, high)
+
+    def _find_rival(self, fix: Fix) -> Fix | None:
+        end = second(fix.stamp)
+        alike = (each for each in self.between(end - 1, end) if (each.theta is None) == (fix.theta is None))
+        return next((each for each in alike if each.stamp > end - 1), None)
+
+
+def _order(fix: Fix) -> tuple[float, bool]:
+    return fix.stamp, fix.theta is not None
