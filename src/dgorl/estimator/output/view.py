@@ -29,6 +29,7 @@ from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
 
@@ -311,7 +312,7 @@ class RobotView:
         The peer counts as located only if the hypotheses have confirmed its pose relative to the observing robot.
         """
         if any({own.key, segment.key} == set(pair) for pair in hypothesis_set.accepted_pairs):
-            return self._located(own, segment, _as_relative(modes[0]), age)
+            return self._located(own, segment, _widen_searched(modes[0]), age)
         reason = self._fault(segment, hypothesis_set.unfit | self._team.excluded) or self._ambiguity(
             hypothesis_set, own, segment, len(modes)
         )
@@ -483,6 +484,13 @@ def _remedy_of(reason: Reason, robot: PeerEstimate | None) -> str:
 def _as_relative(mode: PeerHypothesis) -> Relative:
     assert mode.tangent_covariance is not None
     return Relative(mode.pose, mode.covariance, mode.tangent_covariance)
+
+
+def _widen_searched(mode: PeerHypothesis) -> Relative:
+    """Return a pose that only the search has. A graph's covariance is too small, so it is widened as in a handover."""
+    pose, covariance, tangent = _as_relative(mode)
+    factor = TRACKING.replay_variance_factor
+    return limit_to_uniform_heading(Relative(pose, factor * covariance, factor * tangent))
 
 
 def _isolated(reason: Reason, age: float) -> PeerEstimate:
