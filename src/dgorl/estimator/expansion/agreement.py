@@ -86,6 +86,24 @@ def is_well_determined(optima: Optima, a: int, b: int) -> bool:
     return min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a)) <= SEARCH.max_pair_sigma_ratio
 
 
+def select_linear_pairs(optima: Optima, body: Indices, pairs: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
+    """Return those ``pairs`` whose components ``body`` (n,) are well determined for their smallest distance too.
+
+    From far away, a robot that may be anywhere on a small circle around its neighbor looks well determined.
+    """
+    positions = optima.relative[0, :, :2]
+    distances = np.maximum(np.linalg.norm(positions[:, None] - positions, axis=2), SEARCH.min_ratio_distance_m)
+    linear = set()
+    for a, b in pairs:
+        ratio = min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a))
+        if (
+            ratio * distances[a, b]
+            <= SEARCH.max_pair_sigma_ratio * distances[body == body[a]][:, body == body[b]].min()
+        ):
+            linear.add(frozenset(body[[a, b]]))
+    return [(a, b) for a, b in pairs if frozenset(body[[a, b]]) in linear]
+
+
 def is_compact(optima: Optima) -> bool:
     """Return whether the best hypothesis is narrow enough for a Gaussian approximation of all positions."""
     count = optima.relative.shape[1]

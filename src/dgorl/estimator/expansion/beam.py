@@ -19,6 +19,7 @@ from dgorl.estimator.expansion.agreement import (
     has_same_position,
     is_compact,
     is_well_determined,
+    select_linear_pairs,
     select_rigid_pairs,
 )
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
@@ -262,6 +263,7 @@ def _find_agreed_pairs(
         )
         and is_well_determined(optima, a, b)
     ]
+    agreed = select_linear_pairs(optima, body, agreed)
     standing = find_standing(graph, optima, {keys[k] for pair in agreed for k in pair})
     agreed = [(a, b) for a, b in agreed if standing.isdisjoint((keys[a], keys[b]))]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
