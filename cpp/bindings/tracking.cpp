@@ -307,10 +307,10 @@ nb::list fix_sources(const Run& run) {
   return out;
 }
 
-Tracker placed_by_fix(const Run& run, int member, bool has_heading) {
+Tracker placed_by_fix(const Run& run, int member, bool has_heading, bool is_awaited) {
   Track track = *run.track;
   require(member >= 0 && member < track.mixture.size(), "member: index out of range");
-  place_by_fix(track.mixture, member, has_heading);
+  place_by_fix(track.mixture, member, has_heading, is_awaited);
   return Tracker(std::move(track));
 }
 
@@ -360,7 +360,7 @@ void bind_tracking(nb::module_& m) {
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
            "parameters"_a, "anchor"_a)
       .def("fix_sources", &fix_sources)
-      .def("place_by_fix", &placed_by_fix, "member"_a, "has_heading"_a)
+      .def("place_by_fix", &placed_by_fix, "member"_a, "has_heading"_a, "is_awaited"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

@@ -716,8 +716,8 @@ class TrackerRun:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
     def fix_sources(self) -> list[tuple[int, float, float, float]]:
         """Return each source's member, and the times of its last fix, of going wrong, and of the member's last link."""
-    def place_by_fix(self, member: int, has_heading: bool) -> Tracker:
-        """Return a tracker in which a fix has given a member its pose, which is not confirmed yet."""
+    def place_by_fix(self, member: int, has_heading: bool, is_awaited: bool) -> Tracker:
+        """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
     def recall(self, estimates: Sequence[tuple[int, float, float, float]]) -> Tracker:

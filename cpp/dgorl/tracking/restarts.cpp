@@ -44,10 +44,10 @@ void switch_off(Mixture& mixture, int member) {
     h.gaussian.fade(mixture.state_of(bias), 0.0, h.prior_of(mixture.model->parameters[bias]).variance);
 }
 
-void place_by_fix(Mixture& mixture, int member, bool has_heading) {
+void place_by_fix(Mixture& mixture, int member, bool has_heading, bool is_awaited) {
   TrackedMember& placed = mixture.members[member];
   placed.fix_sources[has_heading].stamp = placed.stamp;
-  placed.odometry_record.awaited = kConfirmations;
+  if (is_awaited) placed.odometry_record.awaited = kConfirmations;
 }
 
 void confirm_restarted(Mixture& mixture, double since) {

@@ -12,7 +12,7 @@ void switch_off(Mixture& mixture, int member);
 // Counts the measurements after a time [s] toward the confirmation of the members that have restarted.
 void confirm_restarted(Mixture& mixture, double since);
 
-// Notes that a fix has given a member its pose, which its links must confirm as after a restart.
-void place_by_fix(Mixture& mixture, int member, bool has_heading);
+// Notes that a fix has given a member its pose. If that `is_awaited`, its links must confirm it.
+void place_by_fix(Mixture& mixture, int member, bool has_heading, bool is_awaited);
 
 }  // namespace dgorl

@@ -61,7 +61,7 @@ def find_groups(
 ) -> list[set[SegmentKey]]:
     """Divide a track's members into groups that are neither ``linked`` nor know each other's position well.
 
-    The world belongs to the group that knows it best. The others know it no better than they know that group.
+    Members that know their world positions well thereby know each other. If none does, the best keeps the world.
     """
     keys = track.component.segments
     index = {key: k for k, key in enumerate(keys)}
@@ -73,7 +73,9 @@ def find_groups(
     is_known = sigmas[: len(keys), : len(keys)] < TRACKING.parting_sigma_m
     edges += [(a, b) for a, b in np.argwhere(is_known).tolist()]
     if track.component.has_world:
-        edges.append((len(keys), int(sigmas[-1, :-1].argmin())))
+        in_world = sigmas[-1, :-1]
+        holders = np.flatnonzero(in_world <= max(in_world.min(), TRACKING.parting_sigma_m / 2))
+        edges += [(len(keys), k) for k in holders.tolist()]
     return [{track.members[k] for k in group} for group in connected_sets(edges)]
 
 

@@ -17,6 +17,8 @@ from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
+from dgorl.measurements import Fix
+from dgorl.smoothing.fixes import AcceptedFixes
 from dgorl.smoothing.tuning import SMOOTHING
 
 BLOCK = int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND)
@@ -66,6 +68,7 @@ class Group:
     has_world: bool
     accepted: list[Snapshot] = field(default_factory=list)
     hypotheses: list[Snapshot] = field(default_factory=list)
+    fixes: Mapping[SegmentKey, Sequence[Fix]] = field(default_factory=dict)
 
 
 def clip(paths: Paths, first: int, last: int) -> dict[Piece, PoseSequence]:
@@ -94,6 +97,7 @@ class CausalRun:
         self._hypotheses: list[tuple[float, _Sequences]] = []
         self._faults: dict[SegmentKey, list[Fault]] = {}
         self._inconsistent_since: dict[SegmentKey, float] = {}
+        self._fixes = AcceptedFixes()
         self._linked: list[frozenset[SegmentKey]] = []
 
     def note(self, checkpoint: Checkpoint) -> None:
@@ -103,6 +107,10 @@ class CausalRun:
         stamp, inconsistent = checkpoint.stamp, checkpoint.health.inconsistent
         if checkpoint.displaced:
             self._forget(checkpoint.displaced, stamp - 2 * SEARCH.challenge_window_s)
+        self._fixes.note(checkpoint)
+        if checkpoint.has_released_world:
+            self._accepted = _without_world(self._accepted)
+            self._hypotheses = _without_world(self._hypotheses)
         found = [component.sequences for component in checkpoint.components]
         found += [each for hypothesis_set in checkpoint.hypothesis_sets for each in _agreed(hypothesis_set, stamp)]
         found = [{key: s for key, s in each.items() if key not in inconsistent} for each in found]
@@ -160,7 +168,8 @@ class CausalRun:
         groups, group_of = list[Group](), dict[Piece, Group]()
         for linked in connected_sets((numbers[a], numbers[b]) for each in members for a, b in pairwise(each)):
             own = tuple(piece for piece, k in numbers.items() if k in linked and piece != WORLD_PIECE)
-            groups.append(Group(own, len(own) < len(linked)))
+            has_world = len(own) < len(linked)
+            groups.append(Group(own, has_world, fixes=self._fixes.select(view) if has_world else {}))
             group_of |= dict.fromkeys(own, groups[-1])
         for each in accepted:
             group_of[next(iter(each.paths))].accepted.append(each)
@@ -170,6 +179,10 @@ class CausalRun:
                     group.hypotheses.append(each._replace(paths=paths))
         groups = [group for group in groups if not all(piece.key.beacon for piece in group.pieces)]
         return sorted(groups, key=lambda group: sum(p.first - p.last for p in group.pieces if not p.key.beacon))
+
+
+def _without_world(recorded: Iterable[tuple[float, _Sequences]]) -> list[tuple[float, _Sequences]]:
+    return [(stamp, {key: poses for key, poses in each.items() if key != WORLD_KEY}) for stamp, each in recorded]
 
 
 def _agreed(hypothesis_set: HypothesisSet, stamp: float) -> Iterator[_Sequences]:

@@ -6,10 +6,10 @@ Data that is left out keeps its row and only loses its weight, so that the array
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from math import inf, pi
+from math import floor, inf, pi
 from typing import NamedTuple
 
 import numpy as np
@@ -26,8 +26,10 @@ from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.measurements import Fix
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece
+from dgorl.smoothing.fixes import link_to_world
 from dgorl.smoothing.tuning import SMOOTHING
 
 Mask = NDArray[np.bool_]
@@ -161,12 +163,23 @@ class GraphBuilder:
         low = min(s.first for s in paths.values()) / KEYFRAMES_PER_SECOND
         limit = (max(s.last for s in paths.values()) + 1) / KEYFRAMES_PER_SECOND
         nearby = self._links[bisect_left(self._links, low, key=_stamp) : bisect_right(self._links, limit, key=_stamp)]
-        links = tuple(link for link in nearby if _is_covered(link, paths))
+        links = (*(link for link in nearby if _is_covered(link, paths)), *self._link_fixes(paths))
         priors = _weak_priors(paths, is_tied=is_held or any(link.reference == WORLD_KEY for link in links))
         window = assemble(view, Component(sequences, priors, links), low, limit, None)
         starts = {piece: window.index(piece.key, s.first) for piece, s in paths.items()}
         rows = {piece: slice(start, start + len(paths[piece].poses)) for piece, start in starts.items()}
         return Graph(view, window, rows, {piece: s.first for piece, s in paths.items()})
+
+    def _link_fixes(self, paths: Paths) -> Iterator[Link]:
+        for piece, path in paths.items():
+            fixes = self.group.fixes.get(piece.key, ())
+            first, end = (bisect_left(fixes, k, key=_keyframe) for k in (path.first, path.last + 1))
+            for fix in fixes[first:end]:
+                yield link_to_world(fix, piece.key, float(path.at(_keyframe(fix))[2]))
+
+
+def _keyframe(fix: Fix) -> int:
+    return floor(fix.stamp * KEYFRAMES_PER_SECOND)
 
 
 def _stamp(link: Link) -> float:

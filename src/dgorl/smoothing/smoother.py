@@ -71,6 +71,7 @@ class Smoothed:
     _groups: Sequence[GroupEstimates] = field(repr=False)
     _faults: Mapping[str, Sequence[Fault]] = field(repr=False)
     _unconfirmed: Mapping[float, Set[str]] | None = field(default=None, repr=False)
+    _has_fixes: bool = field(default=False, repr=False)
 
     def __len__(self) -> int:
         return len(self.live)
@@ -79,8 +80,8 @@ class Smoothed:
         for update, tick in enumerate(self.live):
             smoothed = {ego: self._estimate(each, update) for ego, each in tick.estimates.items()}
             if self._groups:
-                limits = self._groups[0].limits
-                smoothed = {ego: with_team_pose(each, tick.estimates, limits) for ego, each in smoothed.items()}
+                add_pose = partial(with_team_pose, limits=self._groups[0].limits, has_fixes=self._has_fixes)
+                smoothed = {ego: add_pose(each, tick.estimates) for ego, each in smoothed.items()}
             yield Tick(tick.stamp, smoothed, tick.cpu_s)
 
     def _estimate(self, live: Estimate, update: int) -> Estimate:
@@ -189,7 +190,19 @@ class Smoother:
         scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in view.tables}
         calibration = self._calibration(batch)
         unconfirmed = self._causal.unconfirmed
-        return Smoothed(trajectories, reckoned, beacons, frame, calibration, scatter, live, groups, faults, unconfirmed)
+        return Smoothed(
+            trajectories,
+            reckoned,
+            beacons,
+            frame,
+            calibration,
+            scatter,
+            live,
+            groups,
+            faults,
+            unconfirmed,
+            bool(view.fixes),
+        )
 
     def _accept_all(self) -> MeasurementView:
         """Return the measurements of the whole log, including those that reached a live robot too late."""

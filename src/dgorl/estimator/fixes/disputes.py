@@ -38,13 +38,13 @@ def settle_disputes(checkpoint: Checkpoint, runs: Sequence[Run]) -> Checkpoint:
     verdicts = find_verdicts(runs)
     removed = checkpoint.displaced | checkpoint.health.valid_from.keys()
     distrusted = _update_distrust(checkpoint, verdicts, removed)
-    checkpoint = replace(checkpoint, distrusted=distrusted, moved_world_at=None)
+    checkpoint = replace(checkpoint, distrusted=distrusted, has_released_world=False)
     track = next((each for each in checkpoint.tracks if each.component.has_world), None)
     lasting = [each for each in verdicts.wrong if each.wrong_s >= FIXES.patience_s]
     if track is None or not lasting:
         return checkpoint
     if verdicts.is_world_disputed:
-        return _release_world(checkpoint, track, min(each.wrong_since for each in lasting))
+        return _release_world(checkpoint, track)
     lost = {each.key for each in lasting if each.is_alone and each.key.robot not in distrusted}
     return displace(checkpoint, track, lost) if lost else checkpoint
 
@@ -62,8 +62,8 @@ def _update_distrust(checkpoint: Checkpoint, verdicts: Verdicts, removed: Set[Se
     return found
 
 
-def _release_world(checkpoint: Checkpoint, track: Track, since: float) -> Checkpoint:
-    """Return the checkpoint without the world frame, which its sources have contradicted from ``since`` seconds on."""
+def _release_world(checkpoint: Checkpoint, track: Track) -> Checkpoint:
+    """Return the checkpoint without the world frame, which its sources have contradicted."""
     tracks = (each.without_world() if each is track else each for each in checkpoint.tracks)
     return replace(
         checkpoint,
@@ -71,7 +71,7 @@ def _release_world(checkpoint: Checkpoint, track: Track, since: float) -> Checkp
         coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
         hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if not _has_world(each.groups)),
         distrusted=dict.fromkeys((each.key.robot for each in track.verdicts.accepted), checkpoint.stamp),
-        moved_world_at=since,
+        has_released_world=True,
     )
 
 

@@ -24,6 +24,8 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
+_WIDEST_M = TRACKING.parting_sigma_m / 2
+"""With a larger σ of its world position, a component would part again at once."""
 
 
 def merge_by_fixes(
@@ -54,7 +56,7 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     """Return the tracks that replace the given ones, or none if the fixes of ``keys`` are not enough."""
     component = _with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
-    if found is None or found.sigma > TRACKING.parting_sigma_m:
+    if found is None or found.sigma > _WIDEST_M:
         return []
     if world is None:
         return [_start(step, component, found, _EMPTY_WORLD, [own])]
@@ -63,7 +65,7 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
     near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
     # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
-    limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else TRACKING.parting_sigma_m
+    limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else _WIDEST_M
     if hypot(found.sigma, min(near or sigmas.values())) <= limit:
         return [_start(step, component, found, known, [own, world])]
     if min(sigmas.values()) <= 2 * found.sigma:
@@ -113,6 +115,7 @@ def _start(step: Step, own: Component, found: WorldPose, known: Component, befor
     whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
 
     track = hand_over_linked(step.view, whole, step.now, list(filter(None, before)), is_known=True)
-    for key, has_heading in found.sources if known.segments else ():
-        track = replace(track, core=track.core.start().place_by_fix(track.members.index(key), has_heading))
+    for key, has_heading in found.sources:
+        core = track.core.start().place_by_fix(track.members.index(key), has_heading, is_awaited=bool(known.segments))
+        track = replace(track, core=core)
     return track

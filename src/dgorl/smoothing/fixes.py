@@ -1,0 +1,93 @@
+"""The fixes in the graph of a whole log, which has no state for their lasting errors and therefore thins them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import floor, inf, pi
+
+import numpy as np
+
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.fixes.alignment import body_pose
+from dgorl.estimator.graph.component import Link
+from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.measurements import WORLD, Fix, RelativePose
+
+
+class AcceptedFixes:
+    """Collects the times of fixes that the tracker of a replay has accepted, one for each source and checkpoint."""
+
+    def __init__(self) -> None:
+        self._stamps: dict[str, set[float]] = {}
+
+    def note(self, checkpoint: Checkpoint) -> None:
+        """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
+        if checkpoint.has_released_world:
+            self._stamps.clear()
+        for robot, since in checkpoint.distrusted.items():
+            if since == checkpoint.stamp:
+                self._stamps.pop(robot, None)
+        for track in checkpoint.tracks:
+            for source in track.verdicts.accepted:
+                if source.key not in track.unconfirmed:
+                    self._stamps.setdefault(source.key.robot, set()).add(source.stamp)
+
+    def select(self, view: MeasurementView) -> dict[SegmentKey, list[Fix]]:
+        """Return for each segment those accepted fixes whose errors are nearly independent."""
+        found = {}
+        for segment in view.segments:
+            key = segment.key
+            stamps = sorted(self._stamps.get(key.robot, ()))
+            fixes = [fix for stamp in stamps for fix in _find_fix(view, key, stamp)]
+            if fixes:
+                found[key] = list(_thin(segment, fixes))
+        receivers = {fix.robot for own in found.values() for fix in own if fix.theta is None}
+        return {key: [_widen(fix, len(receivers)) for fix in own] for key, own in found.items()}
+
+
+def _find_fix(view: MeasurementView, key: SegmentKey, stamp: float) -> list[Fix]:
+    """Return the fixes at a time, or else the one that has merged its robot with the world then."""
+    return view.fixes_on(key, stamp, stamp) or view.fixes_on(key, stamp - 1.0, stamp)[-1:]
+
+
+def _thin(segment: Segment, fixes: Sequence[Fix]) -> Iterator[Fix]:
+    statistics = STATISTICS.filter
+    core = segment.core
+    steps, _ = odometry([segment], [core.first], [core.last])
+    travel = np.append(0.0, np.linalg.norm(steps, axis=1).cumsum())
+    last_stamp = -inf
+    last_travel = -inf
+    for fix in fixes:
+        traveled = travel[floor(fix.stamp * KEYFRAMES_PER_SECOND) - core.first]
+        if fix.theta is None and fix.stamp - last_stamp >= statistics.gnss_error_time_s:
+            last_stamp = fix.stamp
+            yield fix
+        elif fix.theta is not None and traveled - last_travel >= statistics.map_error_travel_m:
+            last_travel = traveled
+            yield fix
+
+
+def _widen(fix: Fix, receivers: int) -> Fix:
+    """Allow for the correlation that remains between thinned fixes, and for the error that receivers share."""
+    factor = TRACKING.linked_variance_factor
+    values: Sequence[float] = fix.full_covariance
+    if fix.theta is None:
+        factor *= 1.0 + STATISTICS.filter.gnss_shared_share * (receivers - 1)
+        values = values[0], values[1], values[3]
+    return replace(fix, sigma=None, heading_sigma=None, covariance=tuple(factor * each for each in values))
+
+
+def link_to_world(fix: Fix, key: SegmentKey, heading: float) -> Link:
+    """Return a fix as a known pose. Without a heading, it holds the estimated one as weakly as every piece is held."""
+    pose, tangent = body_pose(fix, heading)
+    if fix.theta is None:
+        tangent[2, 2] = pi**2
+    x, y, theta = pose.tolist()
+    covariance = tuple(tangent[np.triu_indices(3)].tolist())
+    known = RelativePose(WORLD, fix.robot, fix.stamp, x, y, theta, covariance, prior=True)
+    return Link(known, WORLD_KEY, key, fix.stamp, fix.stamp)
