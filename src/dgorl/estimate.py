@@ -437,9 +437,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     stalled: bool = False
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     faults: tuple[SensorFault, ...] = ()
-    """The radios of all robots and beacons that have fallen silent within reach."""
-    wrong_fixes: Mapping[str, float] = field(default_factory=dict)
-    """The robots whose fixes the team contradicts now, each with the time since when. They should relocalize."""
+    """The whole team's radios that have fallen silent within reach, and the fixes that the team contradicts."""
     __eq__ = same
 
     def __post_init__(self) -> None:

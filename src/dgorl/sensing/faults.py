@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from dgorl.io.dates import date_suffix
 
 RADIO = "radio"
+FIX = "fix"
 SILENT = "has had no ranges, although another radio was within reach"
 SILENT_ADVICE = "check the power, cable and driver of that radio, and whether its antenna is covered"
 
@@ -46,3 +47,9 @@ class SensorFault:
 def silent_radio(name: str, since: float) -> SensorFault:
     """Return the fault of a robot's or beacon's radio whose last range has the timestamp ``since``."""
     return SensorFault(name, RADIO, since, SILENT, "the estimate continues without them", SILENT_ADVICE)
+
+
+def wrong_fixes(robot: str, since: float) -> SensorFault:
+    """Return the fault of a robot whose fixes the team has contradicted from ``since`` seconds on."""
+    advice = "relocalize that robot, and check that its map or dock has the same frame as those of the others"
+    return SensorFault(robot, FIX, since, "contradicts the team's odometry and ranges", "it is not used", advice)

@@ -13,6 +13,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Run, Track
+from dgorl.sensing.faults import SensorFault, wrong_fixes
 
 
 def find_verdicts(runs: Sequence[Run]) -> Verdicts:
@@ -20,14 +21,16 @@ def find_verdicts(runs: Sequence[Run]) -> Verdicts:
     return next((run.verdicts for run in runs if run.track.component.has_world), Verdicts())
 
 
-def find_wrong_fixes(checkpoint: Checkpoint, verdicts: Verdicts, view: MeasurementView, now: float) -> dict[str, float]:
-    """Return the robots whose present fixes the team contradicts, each with the time in seconds since when."""
+def find_wrong_fixes(
+    checkpoint: Checkpoint, verdicts: Verdicts, view: MeasurementView, now: float
+) -> list[SensorFault]:
+    """Return a fault for each robot whose present fixes the team contradicts."""
     found = {each.key.robot: each.wrong_since for each in verdicts.wrong}
     for robot, since in checkpoint.distrusted.items():
         is_accepted = any(each.key.robot == robot for each in verdicts.accepted)
         if not is_accepted and view.fixes[robot].between(now - STATISTICS.filter.fix_pause_s, now):
             found[robot] = since
-    return found
+    return [wrong_fixes(robot, since) for robot, since in sorted(found.items())]
 
 
 def settle_disputes(checkpoint: Checkpoint, runs: Sequence[Run]) -> Checkpoint:

@@ -82,11 +82,9 @@ class TeamNow(Deferring):
     coasting: tuple[TeamState, ...] = ()
     """The coarse poses of the components that have parted, newest first."""
     faults: tuple[SensorFault, ...] = ()
-    """The radios that are silent at the underlying checkpoint."""
+    """The radios that are silent at the underlying checkpoint, and the fixes that are wrong now."""
     verdicts: Verdicts = field(default_factory=Verdicts)
     """The tracker's verdicts on the sources of fixes."""
-    wrong_fixes: Mapping[str, float] = field(default_factory=dict)
-    """See ``Estimate.wrong_fixes``."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

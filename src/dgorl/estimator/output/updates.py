@@ -51,7 +51,7 @@ class Updates:
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = frozenset(checkpoint.health.in_state(HealthState.EXCLUDED))
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
-        self._team = changed(team, parameters=checkpoint.calibration, faults=checkpoint.radios.faults)
+        self._team = changed(team, parameters=checkpoint.calibration)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 
@@ -95,7 +95,7 @@ class Updates:
         return changed(
             self._team,
             verdicts=verdicts,
-            wrong_fixes=find_wrong_fixes(checkpoint, verdicts, view, now),
+            faults=(*checkpoint.radios.faults, *find_wrong_fixes(checkpoint, verdicts, view, now)),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
             suspects=suspects,

@@ -107,15 +107,7 @@ class RobotView:
             peers |= self._with_range_bounds(peers)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         about_team = dict(view.rejected), graph, team.clocks, team.formation
-        estimate = Estimate(
-            self._robot,
-            self._now,
-            peers,
-            *about_team,
-            twist=self._twist,
-            stalled=self._is_stalled,
-            wrong_fixes=team.wrong_fixes,
-        )
+        estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
         return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
 
     def _world(self) -> PeerEstimate | None:
