@@ -35,6 +35,9 @@ from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_view import view_from_world
+from dgorl.estimator.saved.restoring import plan_restoration
+from dgorl.estimator.saved.saving import save_state
+from dgorl.estimator.saved.state import SavedState
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
@@ -113,6 +116,8 @@ class Team:
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
         self._updates: Updates | None = None
+        self._restored_since = np.inf
+        """The time in seconds of the first measurements behind a restored state."""
 
     __reduce__ = _refuse_copy
 
@@ -132,6 +137,31 @@ class Team:
 
     def _is_in_world(self, pose: RelativePose | Fix) -> bool:
         return self.history.can_have_fixes(pose.robot) if isinstance(pose, Fix) else pose.reference == WORLD
+
+    def add_stop(self, robot: str, stamp: float | None) -> None:
+        """Note when a live robot last moved, if its bundle says so. Add the odometry of that bundle afterward."""
+        if stamp is not None:
+            self.history.absences[robot].stops.add(stamp)
+
+    def save(self) -> SavedState | None:
+        """Return what a later estimator needs in order to continue, or None if nothing has been estimated."""
+        began = min([self._restored_since, *(first for first, _ in self.history.driven.values())])
+        if self._last_checkpoint < began:
+            return None
+        checkpoint = self._cache.checkpoint(self._last_checkpoint)
+        view = checkpoint.applied_to(self._among(checkpoint.members))
+        return save_state(checkpoint, view, began, has_fixes=self.frame.fixed_since < np.inf)
+
+    def restore(self, state: SavedState, now: float) -> None:
+        """Continue from a saved state. Call this before the first update, which must be at ``now`` seconds."""
+        restoration = self._cache.restoration = plan_restoration(state, self.configuration, now)
+        if restoration is None:
+            return
+        self._restored_since = state.began
+        for member in restoration.standing:
+            self.history.assume_parked(member.name, member.epoch, member.seen_until, restoration.before_data)
+        if state.has_fixes and any(each.has_world for each in restoration.state.components):
+            self.frame.add_world_pose(restoration.stamp, is_fix=True)
 
     def add_reading(self, reading: ClockReading) -> None:
         """Ignore a comparison of two robots' clocks. Only a team that estimates clock offsets needs it."""

@@ -25,7 +25,7 @@ from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
 from dgorl.logs.corrections import apply_corrections
-from dgorl.logs.journal import run_configuration
+from dgorl.logs.journal import RunStart, run_configuration
 from dgorl.logs.log import LiveStep, Log, Part
 from dgorl.logs.time_span import TimeSpan
 from dgorl.measurements import (
@@ -185,9 +185,15 @@ class Replay:
         assert step.started is not None
         self._clock, configuration = step.started, run_configuration(self._log, step, self._configuration)
         around = egos[0] if len(egos) == 1 else None
-        if configuration.clock == "estimated":
-            return ClockedTeam(configuration, step.started, around)
-        return self._make(configuration, around, beside)
+        is_clocked = configuration.clock == "estimated"
+        team = (
+            ClockedTeam(configuration, step.started, around)
+            if is_clocked
+            else self._make(configuration, around, beside)
+        )
+        if isinstance(step, RunStart) and step.state is not None and isinstance(team, Team | ClockedTeam):
+            team.restore(step.state, step.now)
+        return team
 
     def _team_time(self, team: TeamEstimator, now: float) -> float:
         """Convert a time on the recording robot's clock to the team's common clock. Without a known offset, keep it."""
@@ -199,6 +205,8 @@ class Replay:
 
 def _add_part(team: TeamEstimator, part: Part) -> None:
     """Give an estimator a batch of measurements, and the message timings from which it estimates clock offsets."""
+    if part.stop is not None and isinstance(team, Team):
+        team.add_stop(*part.stop)
     if part.clock is None or not isinstance(team, Team | ClockedTeam):
         for measurement in part.measurements:
             team.add(measurement)

@@ -12,6 +12,7 @@ from math import ceil, floor, inf
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.neighborhood import find_first_outdated
 from dgorl.estimator.pipeline import advance
+from dgorl.estimator.saved.restoring import Restoration, restore_checkpoint
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, OLD_CHECKPOINT_INTERVAL
 from dgorl.runtime.resources import OPTIMISATION, stage
@@ -30,6 +31,8 @@ class CheckpointCache:
         self._neighborhoods: dict[float, Checkpoint] = {}
         """Only the ``members`` of the old checkpoints that are not kept. They show whom late data can affect."""
         self._earliest = inf
+        self.restoration: Restoration | None = None
+        """The saved state that takes the place of all earlier checkpoints."""
 
     def invalidate(self, since: float) -> None:
         """Discard the cached optimization results that depend on data that changed at or after ``since`` seconds.
@@ -68,6 +71,8 @@ class CheckpointCache:
             if g >= before and g not in self._checkpoints and each.members is not None
         }
         self._earliest = max(self._earliest, before)
+        if self._checkpoints and self.restoration is not None and self.restoration.stamp < before:
+            self.restoration = None
 
     def checkpoint(self, g: float) -> Checkpoint:
         """Return the checkpoint at ``g`` seconds, computing it if needed."""
@@ -80,6 +85,8 @@ class CheckpointCache:
         known = [stamp for stamp in self._checkpoints if stamp <= g]
         if known:
             checkpoint = self._checkpoints[max(known)]
+        elif self.restoration is not None:
+            return self._restore(self.restoration) if self.restoration.stamp <= g else Checkpoint(g)
         elif self._earliest == inf or g < self._earliest:
             return Checkpoint(g)
         else:
@@ -97,6 +104,11 @@ class CheckpointCache:
             for stamp, older in self._checkpoints.items():
                 if stamp < checkpoint.stamp:
                     older.follower(self._store.configuration).free()
+        return checkpoint
+
+    def _restore(self, restoration: Restoration) -> Checkpoint:
+        self._store.stay_until(restoration.stamp)
+        checkpoint = self._checkpoints[restoration.stamp] = restore_checkpoint(restoration, self._store.view)
         return checkpoint
 
     def _quiet_until(self, checkpoint: Checkpoint, g: float) -> float | None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from dgorl.configuration import Configuration, find_removals, merge, supplied_settings, tags_in
 from dgorl.errors import LogError
+from dgorl.estimator.saved.state import SavedState
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start
@@ -22,6 +23,7 @@ class RunStart(LiveStep):
     """The first update after a live robot's agent was started or restarted, with the settings that it was given."""
 
     settings: Settings = field(default_factory=dict, kw_only=True)
+    state: SavedState | None = field(default=None, kw_only=True)
 
 
 def read_journal(path: Path) -> Log:
@@ -102,10 +104,12 @@ def _steps(robot: str, story: RecordedRun) -> list[LiveStep]:
     run = story.run
     has_own_clocks = run.settings.get("clock") == "estimated"
     first, *rest = (LiveStep(t.now, tuple(_part(bundle, has_own_clocks) for bundle in t.bundles)) for t in story.ticks)
-    return [RunStart(first.now, (Part(run.given), *first.admitted), (robot, run.epoch), settings=run.settings), *rest]
+    parts = (Part(run.given), *first.admitted)
+    return [RunStart(first.now, parts, (robot, run.epoch), settings=run.settings, state=run.state), *rest]
 
 
 def _part(bundle: Bundle, has_own_clocks: bool) -> Part:
     if has_own_clocks:
         return Part(bundle.measurements, (bundle.robot, bundle.epoch), bundle.clocks, bundle.frame_pose)
-    return Part(bundle.measurements, frame_pose=bundle.frame_pose)
+    stop = None if bundle.moved_at is None else (bundle.robot, bundle.moved_at)
+    return Part(bundle.measurements, frame_pose=bundle.frame_pose, stop=stop)

@@ -52,6 +52,8 @@ class Part:
     readings: tuple[ClockReading, ...] = ()
     frame_pose: FramePose | None = None
     """The pose in the team frame that their robot announced with them."""
+    stop: tuple[str, float] | None = None
+    """Their robot and the time in seconds at which it last moved, if it has said so."""
 
 
 @dataclass(frozen=True)

@@ -48,7 +48,12 @@ class Verdicts(NamedTuple):
 
     def disputes(self, key: SegmentKey) -> bool:
         """Return whether the world pose of a member is in doubt."""
-        return self.is_world_disputed or any(each.key == key and each.is_alone for each in self.wrong)
+        return self.is_world_disputed or key in self.unsupported
+
+    @property
+    def unsupported(self) -> frozenset[SegmentKey]:
+        """The members whose fixes contradict their odometry, while no peer measures them."""
+        return frozenset(each.key for each in self.wrong if each.is_alone)
 
 
 def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> Verdicts:

@@ -67,6 +67,7 @@ class RobotView:
         self._now = now
         self._own = view.segment_at(robot, now)
         self._stalled = team.stalled
+        self._unsupported = team.verdicts.unsupported
         own = self._own.key if self._own is not None else None
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
@@ -236,6 +237,7 @@ class RobotView:
             if fault is None and name in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
             fault = fault or self._lacking_confirmation(segment, self._unconfirmed)
+            fault = fault or self._fault(segment, self._unsupported, ReasonCode.FIX_DISPUTED)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
             return self._from_tracker(own, segment, seen, age)

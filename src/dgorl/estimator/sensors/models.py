@@ -252,6 +252,10 @@ class Calibration(Deferring):
         )
 
 
+TEAM = ""
+"""Stands for a robot's name where a parameter belongs to the whole team."""
+
+
 class Learned(NamedTuple):
     """The tracker's ``estimate`` of its parameters at ``stamp`` seconds."""
 
@@ -262,7 +266,10 @@ class Learned(NamedTuple):
         """Return the mean and the variance of each of a robot's parameters that outlast a restart."""
         estimate = self.estimate
         rows = zip(estimate.parameters, estimate.values.tolist(), estimate.covariance.diagonal().tolist(), strict=True)
-        own = (row for row in rows if row[0].robots == (robot,))
+        if robot == TEAM:
+            own = (row for row in rows if any(row[0].name in names for names in SHARED.values()))
+        else:
+            own = (row for row in rows if row[0].robots == (robot,))
         return {parameter: (mean, variance) for parameter, mean, variance in own if parameter.name not in _VOLATILE}
 
     def odometry_of(self, robot: str) -> Calibration:

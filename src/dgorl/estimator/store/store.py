@@ -20,6 +20,7 @@ import numpy as np
 from dgorl import _core
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.store.absences import Absences
 from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
 from dgorl.estimator.store.pending import Batch, PendingQueue
@@ -28,7 +29,7 @@ from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Table
 from dgorl.estimator.store.tags import explain_unused, find_beacon_times, find_named_antennas, sight_tag
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
     WORLD,
@@ -75,6 +76,7 @@ class MeasurementStore:
         self.poses: list[RelativePose] = []
         self.heights: dict[str, Heights] = {}
         self.fixes: dict[str, Fixes] = {}
+        self.absences: defaultdict[str, Absences] = defaultdict(Absences)
         self.numbers: dict[SegmentKey, int] = {}
         self.named: dict[str, tuple[float, float]] = {}
         self.driven: dict[str, tuple[float, float]] = {}
@@ -102,6 +104,7 @@ class MeasurementStore:
             poses=self.poses,
             heights=MappingProxyType(self.heights),
             fixes=MappingProxyType(self.fixes),
+            absences=MappingProxyType(self.absences),
             beacons=self._beacons,
             named=MappingProxyType(self.named),
             driven=MappingProxyType(self.driven),
@@ -138,6 +141,13 @@ class MeasurementStore:
         standing = [core for core in self._cores.values() if core.stay_until(now)]
         return bool(standing)
 
+    def assume_parked(self, robot: str, epoch: int, seen_until: float, stamp: float) -> None:
+        """Let a robot be switched off at rest before ``stamp`` seconds. Its real odometry ended at ``seen_until``."""
+        start = stamp - CHECKPOINT_INTERVAL - self.configuration.motion.lag
+        self._take({Odometry: [Odometry(robot, start, start + 1.0, 0.0, 0.0, epoch)]})
+        self.absences[robot].assumed_until = stamp
+        self.absences[robot].seen_until = seen_until
+
     def forget(self, before: float) -> None:
         """Drop everything older than ``before`` seconds, which must be a multiple of the keyframe interval."""
         self.poses[:] = [pose for pose in self.poses if pose.stamp >= before or self._is_still_needed(pose, before)]
@@ -147,6 +157,8 @@ class MeasurementStore:
             heights.forget(before)
         for fixes in self.fixes.values():
             fixes.keep(before, inf)
+        for absences in self.absences.values():
+            absences.forget(before)
         for gyro in self._gyros.values():
             gyro.forget(before)
         for table in self.tables.values():

@@ -15,6 +15,7 @@ from dgorl import _core
 from dgorl.configuration import Configuration, Place
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.absences import Absences
 from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.segments import Segment, SegmentKey, Trajectory, find_pose_segments
 from dgorl.estimator.store.tables import Rows, Table
@@ -52,6 +53,7 @@ class MeasurementView:
     poses: Sequence[RelativePose]
     heights: Mapping[str, Heights]
     fixes: Mapping[str, Fixes]
+    absences: Mapping[str, Absences]
     beacons: Beacons | None
     named: Mapping[str, tuple[float, float]]
     driven: Mapping[str, tuple[float, float]]
@@ -142,6 +144,19 @@ class MeasurementView:
     def core_of(self, key: SegmentKey) -> _core.Segment:
         """Return the keyframes and odometry of a segment."""
         return self.trajectories[key.robot].cores[key]
+
+    def seen_until(self, key: SegmentKey, now: float) -> float:
+        """Return the time up to ``now`` seconds until which a segment has real odometry."""
+        end = self.core_of(key).reported_until(now)
+        return self.absences[key.robot].correct_end(end) if key.robot in self.absences else end
+
+    def has_driven_unseen(self, key: SegmentKey, low: float, high: float) -> bool:
+        """Return whether odometry resumes from ``low`` to ``high`` seconds after a gap in which its robot has moved."""
+        if key.robot not in self.absences:
+            return False
+        gaps = [(self.seen_until(key, end), end) for end in self.core_of(key).restarts if low <= end < high]
+        stops = (stamp + self.given.motion.lag for stamp in self.absences[key.robot].stops)
+        return any(begin < stamp <= end for stamp in stops for begin, end in gaps) if gaps else False
 
     def has_fixes(self, low: float, high: float) -> bool:
         """Return whether any robot has a fix from ``low`` to ``high`` seconds."""

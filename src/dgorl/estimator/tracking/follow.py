@@ -104,6 +104,8 @@ class Follower:
             return tracks
 
         def follow(track: Track) -> Track:
+            if track.without_driven_unseen(step.view, now) is not track:
+                raise Undetermined("the track is about to lose a member")
             return track if track.stamp == now else track.run(step.view, links, now).conclude()
 
         with failures.guard(keys):
@@ -187,7 +189,8 @@ def _run_each(
     for track in tracks:
         # Absurd measurements can make a state undetermined. The search then finds its robots again.
         with failures.guard(track.component.segments), suppress(Undetermined):
-            runs.append(track.run(view, links, now))
+            if kept := track.without_driven_unseen(view, now):
+                runs.append(kept.run(view, links, now))
     return runs
 
 

@@ -179,6 +179,12 @@ class Track:
         paths = {key: path for key, path in part.paths.items() if key in members}
         return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
 
+    def without_driven_unseen(self, view: MeasurementView, now: float) -> Track | None:
+        """Return the track without the robots that seemed to be off, but drove and are back by ``now`` seconds."""
+        if not view.absences:
+            return self
+        return self.without([key for key in self.component.segments if view.has_driven_unseen(key, self.stamp, now)])
+
     def without_world(self) -> Track | None:
         """Return the track of the relative poses alone, or None if there are none."""
         return self.part_with(set(self.component.segments))

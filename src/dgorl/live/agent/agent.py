@@ -337,6 +337,7 @@ class Agent:
             self.journal.set_buffering(now - self._last_message > ALONE_AFTER_S)
         except JournalError as error:
             self._note_journal_error(error)
+        self._estimator.save(now, final=final)
         for bundle in self._bundler.cut(until, final=final):
             self._upgrades.note_published(bundle)
             self._unsent.append(seal(self._announcer.announce(bundle, self.team, self.latest), self._signer))

@@ -20,6 +20,7 @@ from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
 from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.saved.state import SavedState
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.feed import Feed, Pacing
@@ -42,6 +43,16 @@ Override = Callable[[TeamNow], TeamNow]
 
 ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 """The peer estimates, clock offsets and sensor calibration of a report. The calibration is set once in 5 s."""
+
+SAVING_INTERVAL_S = 45.0
+"""The estimator's state is saved at least this often. After a crash, the journal's measurements bring it up to date."""
+
+
+def _supersedes(new: SavedState, old: SavedState | None, history: float) -> bool:
+    """Return whether a state should replace the saved one. Peers that it lacks may only be late, so that takes time."""
+    if old is None:
+        return bool(new.members or new.calibration)
+    return new != old and (len(new.members) >= len(old.members) or new.stamp - old.stamp > history / 2)
 
 
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
@@ -97,6 +108,8 @@ class Estimator:
         self._calibration_stamp = -inf
         self._recent, self._kidnappings = RecentOdometry(), 0
         self._begin(())
+        self._unrestored = journal.state
+        self._saved_at = inf
 
     @property
     def data(self) -> str:
@@ -151,9 +164,33 @@ class Estimator:
             self._journal.tick(now, (*self._ahead, *accepted))
             self._ahead.clear()
             with self._guarded(now):
+                self._restore(now)
                 for sealed in accepted:
                     self._add(sealed.bundle)
         self.cpu_s, self._cpu_ahead_s = self._cpu_ahead_s + time.process_time() - began, 0.0
+
+    def _restore(self, now: float) -> None:
+        """Give the estimator the state of the previous run, at its first update."""
+        state = self._unrestored
+        self._unrestored = None
+        if state is not None:
+            self._team.restore(state, now)
+
+    def save(self, now: float, *, final: bool = False) -> None:
+        """Write the estimator's state to the journal, if that is due at ``now`` seconds or the run ends."""
+        history = self._file.configuration.history
+        self._saved_at = min(self._saved_at, now)
+        if self.latest is None or not (final or now - self._saved_at >= min(SAVING_INTERVAL_S, history / 4)):
+            return
+        self._saved_at = now
+        state = None
+        with self._guarded(now):
+            state = self._team.save()
+        if state is not None and _supersedes(state, self._journal.state, history):
+            try:
+                self._journal.set_state(state)
+            except JournalError as error:
+                self._on_journal_error(error)
 
     def prepare(self, now: float) -> bool:
         """Compute one checkpoint for ``now``, and return whether more remain."""
@@ -276,6 +313,7 @@ class Estimator:
     def _add(self, bundle: Bundle) -> None:
         clock = bundle.robot, bundle.epoch
         self._team.frame.add_bundle(bundle.frame_pose)
+        self._team.add_stop(bundle.robot, bundle.moved_at)
         for reading in bundle.clocks:
             self._team.add_reading(reading)
         for measurement in bundle.measurements:

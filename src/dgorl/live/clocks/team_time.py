@@ -19,11 +19,12 @@ from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.saved.state import SavedState
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece
 from dgorl.localizer import Team
-from dgorl.measurements import ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
+from dgorl.measurements import LARGEST, ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
 from dgorl.sensing.corrections import Corrector, with_corrections
 
 EXTRA_RETENTION_S = 30.0
@@ -54,6 +55,8 @@ class ClockedTeam:
         self._converted: defaultdict[ClockKey, list[tuple[Measurement, Measurement | None]]] = defaultdict(list)
         self._pieces: Mapping[ClockKey, list[Piece]] = {}
         self._updated = -inf
+        self._saved: SavedState | None = None
+        self._unrestored: SavedState | None = None
 
     @property
     def history(self) -> MeasurementStore:
@@ -83,6 +86,18 @@ class ClockedTeam:
         The oldest clock is the reference, so this lets a robot that joins late choose the same one as its peers.
         """
         self.clocks.add_birth(clock, stamp)
+
+    def add_stop(self, robot: str, stamp: float | None) -> None:
+        """Ignore when a robot last moved, because that time may precede every conversion of its clock."""
+
+    def save(self) -> SavedState | None:
+        """Return only the calibration. The next run may have another team time, in which no pose could be placed."""
+        state = self._team.save()
+        return state and SavedState(-LARGEST, -LARGEST, (), state.calibration, ())
+
+    def restore(self, state: SavedState, now: float) -> None:
+        """Continue from a saved calibration, as soon as the team time is known."""
+        self._saved = self._unrestored = SavedState(-LARGEST, -LARGEST, (), state.calibration, ())
 
     def team_now(self, robot: str, epoch: int, local_now: float) -> float | None:
         """Convert the current time of a robot's clock to team time, or return None if it is not synchronized."""
@@ -148,6 +163,9 @@ class ClockedTeam:
             team = self.clocks.chain.team(self.clocks.home, home)
             if self.clocks.chain.reference != reference and team is not None:
                 now = team
+            if self._unrestored is not None:
+                self._team.restore(self._unrestored, now)
+                self._unrestored = None
             self._convert_waiting(now)
         return now
 
@@ -174,6 +192,7 @@ class ClockedTeam:
     def _restart(self) -> None:
         """Restart the estimator, because a new reference clock changes every timestamp."""
         self._team = self._new_team()
+        self._unrestored = self._saved
         self.restarts += any(self._converted.values())
         self._requeue(-inf)
 

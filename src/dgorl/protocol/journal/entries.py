@@ -11,7 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, jumps_of, sensors_of
+from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, jumps_of, saved_of, sensors_of
 
 BATCH = 500
 """The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
@@ -89,6 +89,14 @@ class Entries:
     def set_jumps(self, jumps: int) -> None:
         """Replace the team pose's first unused counter of jumps."""
         self._database.execute("INSERT OR REPLACE INTO facts VALUES ('jumps', ?)", (str(jumps),))
+
+    def set_saved(self, run: Run) -> None:
+        """Replace the estimator's saved state, which ``run`` holds together with its settings."""
+        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('saved', ?)", (msgspec.json.encode(run).decode(),))
+
+    def saved(self) -> Run | None:
+        """Return what ``set_saved`` has stored, or None."""
+        return saved_of(facts_of(self._database))
 
     def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""

@@ -17,11 +17,13 @@ from pathlib import Path
 from random import SystemRandom
 from typing import Any, Literal
 
+from dgorl.estimator.saved.state import SavedState
 from dgorl.measurements import RelativePose
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import peek, unwrap_bundle
+from dgorl.protocol.journal.carry_over import carry_over
 from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
@@ -82,6 +84,8 @@ class Journal:
     """What the agent last recorded about its own sensors."""
     jumps = 0
     """The team pose's first unused counter of jumps."""
+    state: SavedState | None = None
+    """The newest saved state of the estimator that holds under the present settings."""
     refused = ""
     """The disk error that prevents journaling. It is only set in :class:`~dgorl.protocol.journal.none.NoJournal`."""
     _run: Run
@@ -148,7 +152,8 @@ class Journal:
             journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version)
             with journal._committed("full"):
                 journal._entries.raise_version(version)
-                journal._entries.add_run(journal._run)
+                journal.state = carry_over(journal._entries.saved(), journal._run)
+                journal._entries.add_run(replace(journal._run, state=journal.state))
         except BaseException:
             mark.close()
             raise
@@ -231,6 +236,13 @@ class Journal:
                 self._entries.set_jumps(jumps)
             self.jumps = jumps
 
+    def set_state(self, state: SavedState) -> None:
+        """Record the estimator's state for the next run. Raises JournalError if writing fails."""
+        with self._committed("normal"):
+            self._entries.set_saved(replace(self._run, state=state))
+            saved = self._entries.saved()
+        self.state = None if saved is None else saved.state  # A replay gets the decoded values too.
+
     def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.
 
@@ -238,7 +250,9 @@ class Journal:
         """
         with self._committed("normal"):
             self._entries.add_run(replace(self._run, since=since))
+            self._entries.set_saved(self._run)  # The saved state may be what has made the estimator fail.
             known, _ = self._entries.recall(since)
+        self.state = None
         return known
 
     def renew(self) -> None:
@@ -251,7 +265,7 @@ class Journal:
         run = replace(self._run, epoch=epoch)
         with self._committed("full"):
             self._entries.set_epoch(epoch)
-            self._entries.add_run(run)
+            self._entries.add_run(replace(run, state=self.state))
             self.known, self.accepted = self._entries.recall(-inf if self._now is None else self._now - self._keep)
         self._run, self.epoch, self.next_sequence, self.born = run, epoch, 0, None
         self._write_mark(0)

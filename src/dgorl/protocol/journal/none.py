@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from random import SystemRandom
 
+from dgorl.estimator.saved.state import SavedState
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.journal.file import make_folder
 from dgorl.protocol.journal.journal import Journal
@@ -60,6 +61,9 @@ class NoJournal(Journal):
 
     def set_jumps(self, jumps: int) -> None:
         """Do nothing, because the counter cannot be recorded without a file."""
+
+    def set_state(self, state: SavedState) -> None:
+        """Do nothing, because the estimator's state cannot be recorded without a file."""
 
     def renew(self) -> None:
         """Raise the disk's JournalError, because the start of a new epoch cannot be recorded."""

@@ -12,7 +12,7 @@ from dgorl.estimator.times import checkpoint_due
 from dgorl.localizer import Localizer
 from dgorl.measurements import WORLD, RelativePose, known_at
 from dgorl.protocol.bundles.bundle import Bundle, Name, Ranges
-from dgorl.protocol.journal.read import Contents, contents
+from dgorl.protocol.journal.read import Contents, RecordedRun, contents
 from dgorl.protocol.journal.schema import Held, JournalError, data_column, read_data_column
 from dgorl.sensing.corrections import split_corrections
 
@@ -36,7 +36,7 @@ def recompute(
     """Return the estimate of ``robot`` at ``now`` seconds from the bundles that ``data`` lists.
 
     The bundles may come from any of the journals, and their order of arrival does not matter. ``starts`` are the known
-    initial poses that the robot used.
+    initial poses that the robot used. An estimate that continues a saved state needs the robot's own journal.
 
     Raises JournalError if bundles are missing, or with ``clock: estimated``, where the result depends on arrival times.
     Raises LogError if a journal cannot be read.
@@ -47,11 +47,15 @@ def recompute(
     localizer = Localizer(robot, split_corrections(configuration)[1])
     for start in starts:
         localizer.add(start)
-    bundles = sorted(_choose(journals, read_data_column(data)), key=_known)
+    read = [journal if isinstance(journal, Contents) else contents(journal) for journal in journals]
+    bundles = sorted(_choose(read, read_data_column(data)), key=_known)
+    if (own := _find_run(read, robot, bundles, now)) and own.run.state:
+        localizer.team.restore(own.run.state, own.ticks[0].now)
     for due, group in groupby(bundles, key=lambda bundle: checkpoint_due(_known(bundle))):
         together = list(group)
         for bundle in together:
             localizer.team.frame.add_bundle(bundle.frame_pose)
+            localizer.team.add_stop(bundle.robot, bundle.moved_at)
             for measurement in bundle.measurements:
                 localizer.team.add(measurement)  # Its author has checked the NLOS flag.
         if due < checkpoint_due(now):  # Without an update in between, the data would be rejected as too old.
@@ -59,11 +63,19 @@ def recompute(
     return Localizer(robot, team=localizer.team).update(now)  # The updates above must not hold its timestamp.
 
 
-def _choose(journals: Iterable[str | Path | Contents], wanted: Held) -> list[Bundle]:
+def _find_run(journals: Iterable[Contents], robot: str, bundles: Sequence[Bundle], now: float) -> RecordedRun | None:
+    """Return the robot's run at ``now`` seconds, provided that its estimator has received all the ``bundles``."""
+    runs = [run for journal in journals if journal.robot == robot for run in journal.runs if run.ticks]
+    run = next((each for each in reversed(runs) if each.ticks[0].now <= now), None)
+    received = {bundle.name for update in run.ticks for bundle in update.bundles} if run else set()
+    return run if received.issuperset(bundle.name for bundle in bundles) else None
+
+
+def _choose(journals: Iterable[Contents], wanted: Held) -> list[Bundle]:
     found = {
         name: bundle
         for journal in journals
-        for name, bundle in (journal if isinstance(journal, Contents) else contents(journal)).bundles.items()
+        for name, bundle in journal.bundles.items()
         if name.sequence in wanted.get((name.robot, name.epoch), ())
     }
     there = names_by_epoch(found)

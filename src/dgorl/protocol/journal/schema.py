@@ -20,6 +20,7 @@ from urllib.parse import quote
 import msgspec
 
 from dgorl.errors import DgorlError
+from dgorl.estimator.saved.state import SavedState
 from dgorl.estimator.sensors.gyro import GyroMemory
 from dgorl.measurements import RelativePose
 from dgorl.protocol.bundles.bundle import Ranges
@@ -87,6 +88,8 @@ class Run:
     since: float | None = None
     version: int = 1
     """The format version under which the run was written. A resumed journal holds runs of several versions."""
+    state: SavedState | None = None
+    """The saved state from which the estimator began."""
 
     @property
     def given(self) -> tuple[RelativePose, ...]:
@@ -123,6 +126,13 @@ def jumps_of(facts: Mapping[str, str]) -> int:
     with suppress(msgspec.MsgspecError, TypeError):
         return max(msgspec.json.decode(facts.get("jumps", "0"), type=int), 0)
     return 0
+
+
+def saved_of(facts: Mapping[str, str]) -> Run | None:
+    """Return the run that last saved its estimator's state, with that state, or None if that is missing or damaged."""
+    with suppress(msgspec.MsgspecError, TypeError):
+        return msgspec.json.decode(facts.get("saved", ""), type=Run)
+    return None
 
 
 class JournalError(DgorlError):
