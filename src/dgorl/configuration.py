@@ -43,10 +43,12 @@ DeclaredType = Literal[OdometryType, "none"]
 Place = tuple[float, float, float]
 ANTENNA_MARK = ":"
 """Separates a robot from one of its antennas in a name under `devices`."""
-SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing"]
+SensorName = Literal["odometry", "gyro", "range", "rssi", "bearing", "fix"]
 MAX_PRIOR = 1e50
 """The largest value under ``priors``. The estimator multiplies variances, which overflows not far above this."""
-NAMED_SECTIONS = ("antennas", "beacons", "devices", "odometry")
+FIX_SETTINGS = ("docks", "origin", "origin_yaw", "gnss_antennas")
+"""The settings that turn the names of docks and GNSS coordinates into fixes."""
+NAMED_SECTIONS = ("docks", "gnss_antennas", "antennas", "beacons", "devices", "odometry")
 """The settings that hold one entry for each name."""
 
 
@@ -357,6 +359,14 @@ class Configuration:
     """Corrections of timestamps, signs and names, as `dgorl doctor --write` writes them."""
     optimize: Literal["on_demand", "every_update"] = "on_demand"
     """The default publishes the tracker's poses. every_update publishes the graph's optimum, as in the paper."""
+    docks: Mapping[str, tuple[float, float, float]] = field(default_factory=lambda: MappingProxyType({}))
+    """The pose [x, y, theta] of a robot that stands in each named dock, in the world frame in meters and radians."""
+    origin: tuple[float, float] | tuple[float, float, float] | None = None
+    """The world frame's origin for GNSS: [latitude, longitude] in degrees, and optionally its altitude in meters."""
+    origin_yaw: float = 0.0
+    """The direction of the world frame's x axis for GNSS, in radians counterclockwise from east."""
+    gnss_antennas: Mapping[str, tuple[float, float]] = field(default_factory=lambda: MappingProxyType({}))
+    """The GNSS antenna's position [x, y] in the body frame in meters, by robot name or as `default`."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -378,6 +388,12 @@ class Configuration:
             or self.window % 5 == 0 < self.window,
             "history must be at least 10 s": self.history >= 10,
             "period must be at least 0.001 s": self.period >= 1e-3,
+            "origin must be [latitude, longitude] in decimal degrees": self.origin is None
+            or (abs(self.origin[0]) <= 90 and abs(self.origin[1]) <= 360),
+            "origin_yaw must be in radians, from -6.3 to 6.3": abs(self.origin_yaw) <= 6.3,
+            "docks must have headings in radians, from -6.3 to 6.3": all(
+                abs(theta) <= 6.3 for _, _, theta in self.docks.values()
+            ),
             "seed must be at least 0": self.seed >= 0,
             "candidates must be at least 1": self.candidates >= 1,
             f"candidates must be at most {CANDIDATES.maximum}": not CANDIDATES.problem(self.candidates),
@@ -621,9 +637,9 @@ def load(path: str | Path) -> Mapping[str, Any]:
 
 
 def load_members(path: Path | None) -> dict[str, Any]:
-    """Return the sections of a YAML file that name beacons and tags, without removals. Raises ConfigurationError."""
+    """Return the sections of a YAML file that a log's reader needs, without removals. Raises ConfigurationError."""
     settings = {} if path is None else without_removals(load(path))
-    sections = {key: settings[key] for key in ("beacons", "odometry", "antennas") if settings.get(key)}
+    sections = {key: settings[key] for key in ("beacons", "odometry", "antennas", *FIX_SETTINGS) if settings.get(key)}
     merge(Configuration(), sections, str(path))
     return sections
 
@@ -666,6 +682,9 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
     if name == "beacons" and isinstance(value, Mapping):
         place = tuple[Metres, Metres] | tuple[Metres, Metres, Metres] | None
         return MappingProxyType({_named(k, name): _convert(v, place, f"{name}.{k}") for k, v in value.items()})
+    if name in ("docks", "gnss_antennas") and isinstance(value, Mapping):
+        entry = tuple[Metres, Metres, float] if name == "docks" else tuple[Metres, Metres]
+        return MappingProxyType({_named(k, name): _convert(v, entry, f"{name}.{k}") for k, v in value.items()})
     if name == "odometry" and isinstance(value, Mapping | str):
         types = {"default": value} if isinstance(value, str) else value
         for robot in (k for k, v in types.items() if v is None):
@@ -716,7 +735,7 @@ def _correction(entry: Mapping[str, Any], name: str) -> Mapping[str, Any]:
         "can `invert` only the odometry, and the turn of the gyro": not rule.invert
         or sensors <= ({"odometry", "gyro"} if "turn" in rule.invert else {"odometry"}),
         "can add a `yaw_rate_offset` only to the gyro": not rule.yaw_rate_offset or sensors == {"gyro"},
-        "can swap names only for range, rssi and bearing": not swaps or not sensors & {"odometry", "gyro"},
+        "can swap names only for range, rssi and bearing": not swaps or not sensors & {"odometry", "gyro", "fix"},
         "must swap two different names of robots or beacons": all(
             a != b and NAME.fullmatch(a) and NAME.fullmatch(b) for a, b in swaps
         ),

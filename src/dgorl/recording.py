@@ -19,7 +19,18 @@ from dgorl.logs.appender import FolderAppender
 from dgorl.logs.log import in_order
 from dgorl.logs.odometry_timeline import OdometryTimeline, as_displacement
 from dgorl.logs.team_yaml import SECTIONS, TeamYaml
-from dgorl.measurements import WORLD, Displacement, Height, Measurement, Movement, Range, RelativePose, Rssi, valid_name
+from dgorl.measurements import (
+    WORLD,
+    Displacement,
+    Fix,
+    Height,
+    Measurement,
+    Movement,
+    Range,
+    RelativePose,
+    Rssi,
+    valid_name,
+)
 from dgorl.runtime.resources import before_termination
 from dgorl.sensing.kinds import is_position, robots_of
 from dgorl.sensing.radio import antennas_of
@@ -45,6 +56,7 @@ class Recording:
         self._is_reported: dict[str, bool] = {}
         """For each reason for leaving measurements out, whether ``save`` has warned of it."""
         self._is_empty, self._has_positions = True, False
+        self._has_fixes = False
         self._writing = Lock()
         self._folder = FolderAppender(path, self._team())
 
@@ -88,6 +100,7 @@ class Recording:
             return False
         self._names.update(names)
         self._has_positions |= is_position(m)
+        self._has_fixes |= isinstance(m, Fix)
         if is_start and isinstance(m, RelativePose) and (first := self._starts.setdefault(m.robot, m)) != m:
             self._starts[m.robot] = m if m.stamp < first.stamp else first
             self._is_reported.setdefault(f"a log holds only the first known pose of {m.robot}", False)
@@ -119,6 +132,7 @@ class Recording:
             {robot: float(m.stamp) for robot, m in starts},
             {name: value for name, value in supplied_settings(self._configuration).items() if name in SECTIONS},
             has_positions=self._has_positions,
+            has_fixes=self._has_fixes,
         )
 
 

@@ -21,7 +21,7 @@ from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.sensors import NOISE
 from dgorl.logs.log import Log
-from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate
+from dgorl.measurements import Displacement, Fix, Height, Odometry, RelativePose, YawRate
 from dgorl.replay import localize, replay
 from dgorl.sensing.kinds import BY_NAME, KINDS, robots_of
 from dgorl.smoothing.smoother import Smoothed, Smoother
@@ -54,7 +54,7 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     configuration = log.settings({"period": CHECKPOINT_INTERVAL, "neighbourhood": "all"})
     calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
     rows = Counter(
-        _section_and_robots(m) for m in log.measurements if not isinstance(m, Height | RelativePose | YawRate)
+        _section_and_robots(m) for m in log.measurements if not isinstance(m, Fix | Height | RelativePose | YawRate)
     )
     team = [] if calibration is None else _team_fits(calibration, scatter, log, rows)
     if calibration is None or not any(fit.values for fit in team):

@@ -10,7 +10,7 @@ from pathlib import Path
 from dgorl.io.text import counted
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
-from dgorl.measurements import Bearing, Displacement, Height, Odometry, Range, RelativePose, Rssi, YawRate
+from dgorl.measurements import Bearing, Displacement, Fix, Height, Odometry, Range, RelativePose, Rssi, YawRate
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import base_class
 
@@ -23,6 +23,7 @@ _LABELS: Mapping[type, str] = {
     Bearing: "bearings",
     RelativePose: "relative poses",
     Height: "heights",
+    Fix: "fixes",
 }
 
 KIDNAPPED = "odometry while the robot was kidnapped"

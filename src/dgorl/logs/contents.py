@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from math import inf
 
 from dgorl.logs.log import Log
-from dgorl.measurements import Displacement, Height, Odometry, RelativePose, YawRate, known_at
+from dgorl.measurements import Displacement, Fix, Height, Odometry, RelativePose, YawRate, known_at
 from dgorl.sensing.kinds import kind_of, values_of
 
 
@@ -49,6 +49,8 @@ def contents(log: Log) -> list[Series]:
             name, what = measurement.robot, "odometry"
         elif isinstance(measurement, Height):
             name, what = measurement.robot, "height"
+        elif isinstance(measurement, Fix):
+            name, what = measurement.robot, "fix"
         elif isinstance(measurement, YawRate):
             name, what = measurement.robot, "gyro"
         elif isinstance(measurement, RelativePose):

@@ -13,13 +13,14 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from dgorl.configuration import has_surveyed_beacons, overlay, sole_tag_in, tags_in
+from dgorl.configuration import FIX_SETTINGS, Configuration, has_surveyed_beacons, merge, overlay, sole_tag_in, tags_in
 from dgorl.errors import LogError, MissingExtraError
 from dgorl.io.size_limits import LOG_DURATION_S
 from dgorl.io.text import brief
 from dgorl.logs import layouts, px4, sensor_tables, ulog, wide_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Column, Layout
+from dgorl.logs.fix_table import read_fixes
 from dgorl.logs.folder_files import TableFile, find_files, name_parts
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
@@ -58,6 +59,7 @@ class _FolderReader:
         team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
         self._team = team.with_beacons(members.get("beacons", {}))
         self._declared_tags = tags_in(overlay(self._team.configuration, members))
+        self._fix_settings = {name: members[name] for name in FIX_SETTINGS if name in members}
         self._sole_tag = sole_tag_in(overlay(self._team.configuration, members))
         beacons = self._team.configuration.get("beacons", ())
         self._tags = tags_in(self._team.configuration)
@@ -252,6 +254,9 @@ class _FolderReader:
             yield from sensor_tables.heights(table, report)
         for table in self._own_sensor_tables("imu", layouts.GYRO):
             yield from sensor_tables.yaw_rates(table, report)
+        for table in self._tables("fixes", layouts.FIXES, ["robot"]):
+            settings = overlay(self._team.configuration, self._fix_settings)
+            yield from read_fixes(table, merge(Configuration(), settings, str(self._team_path)), report)
 
     def _own_sensor_tables(self, role: str, layout: Layout) -> Iterator[Table]:
         """Yield the tables of heights or gyro samples, and those from PX4's files for the robots that have none."""

@@ -25,6 +25,7 @@ _STEMS: Mapping[str, str] = {
     "heights": "heights height",
     "altitude": "altitude",
     "imu": "imu gyro",
+    "fixes": "fixes",  # Files such as gps.csv often hold the ground truth, so this table has no other name.
 }
 _STEMS = {**_STEMS, **{kind.plural: kind.plural for kind in KINDS if kind.plural not in _STEMS}}
 """The names that each table may have, with the documented one first."""

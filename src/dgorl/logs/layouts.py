@@ -112,6 +112,23 @@ ALTITUDES = Layout(
     _STAMPED,
 )
 RELATIVE_POSES = Layout("t,from,to,x,y,theta", (T, TO, X, Y), (NANOSECONDS, FROM, THETA, QX, QY, QZ, QW, *COVARIANCE))
+_DEGREES = dict.fromkeys(("deg", "degree", "degrees"), 1.0)
+_COORDINATES = (
+    Column("latitude", "lat *latitude", units=_DEGREES),
+    Column("longitude", "lon long lng *longitude", units=_DEGREES),
+)
+_OF_FIX = (
+    *(NANOSECONDS, ROBOT, QX, QY, QZ, QW, *COVARIANCE),
+    _sigma("position", LENGTH),
+    Column("heading_sigma", "sigma_heading theta_sigma sigma_theta yaw_sigma sigma_yaw heading_std", units=ANGLE),
+    *(Column(f"antenna_{axis}", units=LENGTH) for axis in "xy"),
+)
+# A receiver's `heading` is clockwise from north, so that name is no alias beside latitude and longitude.
+_OF_GNSS = (Column("theta", "θ", units=ANGLE), Column("status", "*status.status"))
+FIXES = (
+    Layout("t,robot,x,y,theta,sigma,heading_sigma", (T, X, Y), (THETA, *_OF_FIX, *_COORDINATES)),
+    Layout("t,robot,latitude,longitude,sigma", (T, *_COORDINATES), (*_OF_GNSS, *_OF_FIX)),
+)
 _BETWEEN_ROBOTS = {
     "range": Layout(
         "t,from,to,range,sigma",

@@ -23,6 +23,7 @@ from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.table import Table
 from dgorl.logs.text import Row
 from dgorl.measurements import BODY_ORIGIN, SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
+from dgorl.se2 import Array
 from dgorl.sensing.kinds import Kind, relative_position
 from dgorl.sensing.screening import invalid_value
 
@@ -114,13 +115,19 @@ def _sigmas(table: Table, quantity: str, report: ReadReport) -> list[float | Non
         report.note(
             f"{table.path.name}: `sigma` is zero, negative or infinite in {unusable} rows, and is ignored there."
         )
-    unit = table.units.get(quantity, 1.0)
-    if unit != 1.0 and "sigma" not in table.units and is_known.any():
-        shares_unit = float(np.median(sigma[is_known])) * unit >= _BEST_SIGMA
-        sigma = sigma * unit if shares_unit else sigma
-        read_as = f"the unit of `{quantity}`" if shares_unit else "meters or radians"
-        report.note(f"{table.path.name}: `sigma` has no unit in the header, and is read in {read_as}.")
+    sigma = sigma * sigma_unit(table, "sigma", sigma[is_known], quantity, report)
     return [value if known else None for value, known in zip(sigma.tolist(), is_known.tolist(), strict=True)]
+
+
+def sigma_unit(table: Table, name: str, known: Array, quantity: str, report: ReadReport) -> float:
+    """Return the factor for the ``known`` standard deviations of a column, if only their ``quantity`` has a unit."""
+    unit = table.units.get(quantity, 1.0)
+    if unit == 1.0 or name in table.units or not len(known):
+        return 1.0
+    shares_unit = float(np.median(known)) * unit >= _BEST_SIGMA
+    read_as = f"the unit of `{quantity}`" if shares_unit else "meters or radians"
+    report.note(f"{table.path.name}: `{name}` has no unit in the header, and is read in {read_as}.")
+    return unit if shares_unit else 1.0
 
 
 def _exchange(row: Row, text: str | None) -> int | None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import Configuration, merge, suggest_setting, tags_in
+from dgorl.configuration import FIX_SETTINGS, Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
@@ -29,6 +29,7 @@ A log gets the oldest version that can hold it, as ``docs/reference/compatibilit
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
     *("motion", "odometry", "devices", "corrections", "reference"),
+    *FIX_SETTINGS,
 )
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "carried", "start", "start_stamp", *SECTIONS)
@@ -52,6 +53,8 @@ class TeamYaml:
     carried: Mapping[str, tuple[tuple[float, float], ...]] = field(default_factory=dict)
     has_positions: bool = field(default=False, compare=False)
     """Whether a range of the log names the antenna ``body_origin``, which needs version 2."""
+    has_fixes: bool = field(default=False, compare=False)
+    """Whether the log has fixes, which need version 3."""
 
     def with_beacons(self, beacons: Mapping[str, Any]) -> TeamYaml:
         """Return the team with those of some beacons that it does not place itself, and that are not its robots."""
@@ -81,6 +84,7 @@ class TeamYaml:
             ("start", self.start or {}, members),
             ("start_stamp", self.start_stamp, members),
             ("antennas", self.configuration.get("antennas", {}), {*members, "default"}),
+            ("gnss_antennas", self.configuration.get("gnss_antennas", {}), {*robots, "default"}),
             ("odometry", self.configuration.get("odometry", {}), {*robots, *tags, "default"}),
         )
         if (reference := self.configuration.get("reference")) is not None and reference not in robots:
@@ -103,7 +107,7 @@ def read_team(path: Path) -> TeamYaml:
 
 
 def _format_version(team: TeamYaml) -> int:
-    if is_newer_than_0_7(team.configuration):
+    if team.has_fixes or is_newer_than_0_7(team.configuration):
         return 3
     has_new_setting = "reference" in team.configuration or is_newer_than_0_4(team.configuration)
     return 2 if has_new_setting or team.carried or team.has_positions else 1

@@ -14,6 +14,7 @@ from dgorl.logs.team_yaml import SECTIONS, TeamYaml, team_text
 from dgorl.logs.terrain import terrain_bytes
 from dgorl.measurements import (
     Displacement,
+    Fix,
     Height,
     Measurement,
     Movement,
@@ -23,11 +24,12 @@ from dgorl.measurements import (
     YawRate,
     valid_name,
 )
+from dgorl.sensing.fixes import LARGEST_HEADING
 from dgorl.sensing.kinds import KINDS, Kind, base_class, is_position, values_of
 
 FILES = (
     "odometry.csv", *(kind.file for kind in KINDS), "heights.csv", "relative_poses.csv", "altitude.csv", "terrain.npz",
-    "groundtruth.csv", "imu.csv",
+    "groundtruth.csv", "imu.csv", "fixes.csv",
 )  # fmt: skip
 """The files that a log folder may hold besides team.yaml."""
 
@@ -73,6 +75,7 @@ def _team(log: Log, path: Path) -> TeamYaml:
         stamps,
         log.configuration,
         has_positions=any(map(is_position, log.measurements)),
+        has_fixes=any(isinstance(m, Fix) for m in log.measurements),
     )
     for m in log.measurements:
         if isinstance(m, Movement) and (
@@ -140,6 +143,8 @@ def measurement_tables(
         "imu.csv": ("t,robot,yaw_rate", [(m.stamp, m.robot, m.yaw_rate) for m in by_class[YawRate]]),
     }
     yield from ((name, table) for name, table in optional.items() if table[1])
+    if by_class[Fix]:
+        yield "fixes.csv", _fixes(by_class[Fix], all_columns)
 
 
 def csv_line(row: Sequence[object]) -> str:
@@ -179,6 +184,28 @@ def _between_robots(kind: Kind, measurements: Sequence[Scalar], all_columns: boo
     optional = [name for name, *_ in kind.optional] if all_columns else optional
     header = ",".join(["t", "from", "to", kind.name, *optional])
     return header, ((r.stamp, r.first, r.second, r.value, *(getattr(r, name) for name in optional)) for r in rows)
+
+
+def _fixes(fixes: Sequence[Fix], all_columns: bool) -> _Table:
+    has_covariance = all_columns or any(m.covariance for m in fixes)
+    has_antenna = all_columns or any(any(m.antenna) for m in fixes)
+    needs_unit = all_columns or any(abs(m.theta or 0.0) > LARGEST_HEADING for m in fixes)
+    header = f"t,robot,x,y,{'theta_rad' if needs_unit else 'theta'},sigma,heading_sigma"
+    if has_covariance:
+        header += f",{_COVARIANCE}"
+    if has_antenna:
+        header += ",antenna_x,antenna_y"
+
+    def row(m: Fix) -> list[object]:
+        values: list[object] = [m.stamp, m.robot, m.x, m.y, m.theta, m.sigma, m.heading_sigma]
+        if m.covariance and m.theta is None:
+            xx, xy, yy = m.covariance
+            values += xx, xy, None, yy, None, None
+        elif has_covariance:
+            values += m.covariance or (None,) * 6
+        return [*values, *m.antenna] if has_antenna else values
+
+    return header, map(row, fixes)
 
 
 def _cell(value: object) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from dgorl.configuration import ANTENNA_MARK, overlay, tags_in
+from dgorl.configuration import ANTENNA_MARK, FIX_SETTINGS, overlay, tags_in
 
 Settings = Mapping[str, Any]
 
@@ -117,7 +117,9 @@ def is_newer_than_0_4(settings: Settings) -> bool:
 
 def is_newer_than_0_7(settings: Settings) -> bool:
     """Return whether version 0.7.0 would reject nested settings, so that a file with them needs a later format."""
-    return "stays_when_off" in (settings.get("motion") or ())
+    corrects_fixes = any("fix" in entry.get("sensors", ()) for entry in settings.get("corrections") or ())
+    has_fix_setting = any(name in settings for name in FIX_SETTINGS)
+    return corrects_fixes or has_fix_setting or "stays_when_off" in (settings.get("motion") or ())
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

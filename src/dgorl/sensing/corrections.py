@@ -11,13 +11,13 @@ from warnings import warn
 
 from dgorl.configuration import Configuration, Correction, merge
 from dgorl.io.text import brief, nearest, quoted
-from dgorl.measurements import LARGEST, LONGEST, Displacement, Measurement, Movement, Odometry, Scalar, YawRate
+from dgorl.measurements import LARGEST, LONGEST, Displacement, Fix, Measurement, Movement, Odometry, Scalar, YawRate
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import kind_of, robots_of
 from dgorl.sensing.radio import name_devices
 
 Times = TypeVar("Times", float, Array)
-_OWN_MOTION = ("odometry", "gyro")
+_OWN_MOTION = ("odometry", "gyro", "fix")
 
 
 def corrections_of(configuration: Configuration) -> tuple[Correction, ...]:
@@ -40,7 +40,7 @@ def describe_unknown_names(configuration: Configuration, robots: Iterable[str]) 
     named = [("corrections", name) for name in corrected_names(configuration)]
     devices = name_devices(configuration, known)
     named += [("devices", name) for name in configuration.devices if name not in devices]  # It has no `default`.
-    for setting in ("antennas", "odometry"):
+    for setting in ("antennas", "odometry", "gnss_antennas"):
         named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]
     for setting, name in named:
         if name not in known:
@@ -64,7 +64,7 @@ def with_corrections(configuration: Configuration, entries: Iterable[Mapping[str
 
 
 def split_corrections(configuration: Configuration) -> tuple[Configuration, Configuration]:
-    """Return the configuration with only the corrections of odometry and gyros, and with only the other corrections.
+    """Return the configuration with only the corrections of odometry, gyros and fixes, and with only the others.
 
     A live agent applies the first before it fuses its gyro, so bundles and journals hold corrected odometry. Each
     estimator applies the others, because they may give a measurement to another robot than the one that signed it.
@@ -139,6 +139,8 @@ class Corrector:
                 m = _correct_odometry(rule, m) if "odometry" in rule.sensors else m
             elif isinstance(m, YawRate):
                 m = _correct_gyro(rule, m) if "gyro" in rule.sensors else m
+            elif isinstance(m, Fix):
+                m = _correct_fix(rule, m) if "fix" in rule.sensors else m
             elif isinstance(m, Scalar) and kind_of(m).name in rule.sensors:
                 m = _correct_scalar(rule, m)
         return m
@@ -172,6 +174,13 @@ def _correct_gyro(rule: Correction, m: YawRate) -> YawRate | None:
         return m
     stamp, rate = shift_time(rule, m.stamp), axis_signs(rule)[2] * m.yaw_rate + rule.yaw_rate_offset
     return None if m.robot in rule.ignore or max(abs(stamp), abs(rate)) > LARGEST else YawRate(m.robot, stamp, rate)
+
+
+def _correct_fix(rule: Correction, m: Fix) -> Fix | None:
+    if m.stamp < first_stamp(rule):
+        return m
+    stamp = shift_time(rule, m.stamp)
+    return None if m.robot in rule.ignore or abs(stamp) > LARGEST else replace(m, stamp=stamp)
 
 
 def _correct_scalar(rule: Correction, m: Scalar) -> Scalar | None:

@@ -18,6 +18,7 @@ from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
+from dgorl.live.agent.held_fix import HeldFix
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
@@ -29,11 +30,12 @@ from dgorl.live.telemetry.details import write_details
 from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
-from dgorl.measurements import WORLD, FramePose, Measurement, known_at
+from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
 from dgorl.protocol.bundles.bundle import Moved, Sealed
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
 from dgorl.protocol.bundles.keys import Signer
+from dgorl.protocol.bundles.last_motion import LastMotion
 from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
@@ -127,6 +129,7 @@ class Agent:
             track=segment,
             substep=team.substep,
             gyro=self._sensors.gyro,
+            last_motion=self._last_motion if team.configuration.motion.stays_when_off else None,
         )
 
     def take_line(self, line: bytes, now: float, ahead: float = 0.0) -> ErrorLine | None:
@@ -149,6 +152,8 @@ class Agent:
             for each in measured if isinstance(measured, tuple) else (measured,):
                 if isinstance(each, FramePose):
                     self._announcer.state(each)
+                elif isinstance(each, HeldFix):
+                    self._hold(each.fix)
                 elif isinstance(each, Carried):
                     self._sensors.pick_up(each.stamp)
                 elif isinstance(each, Moved) or self._screen.accept(each):
@@ -205,6 +210,14 @@ class Agent:
             self._queue(measured)
         elif (corrected := self._sensors.correct(measured)) is not None:
             self._queue(corrected)
+            if isinstance(corrected, OdometryRow) and (repeated := self._sensors.repeater.follow(corrected)):
+                self._queue(repeated)
+
+    def _hold(self, fix: Fix) -> None:
+        """Accept a fix, and repeat it until the robot moves."""
+        if isinstance(corrected := self._sensors.correct(fix), Fix):
+            self._queue(corrected)
+            self._sensors.repeater.hold(corrected)
 
     def _queue(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
@@ -438,6 +451,7 @@ class Agent:
         for sealed in known:
             self._estimator.offer(sealed)
         own = [s.bundle for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch)]
+        self._last_motion = LastMotion(own)
         poses = (bundle.frame_pose for bundle in own if bundle.frame_pose is not None)
         self._announcer = Announcer(max(poses, key=lambda pose: pose.stamp, default=None))
         return max((bundle.track for bundle in own), default=0)

@@ -10,13 +10,15 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.measurements import Bearing, Measurement, Movement, YawRate
+from dgorl.live.agent.held_fix import FixRepeater
+from dgorl.measurements import Bearing, Fix, Measurement, Movement, YawRate
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import SensorRecord
 from dgorl.sensing.corrections import Corrector, split_corrections
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.fix_units import DegreeCheck
 from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.mirrored_bearings import mirrored_bearings
 from dgorl.sensing.nlos_flags import FlagCheck
@@ -50,13 +52,16 @@ class OwnSensors:
         self._check_bearings_at, self._carried = inf, (-inf, -inf)
         self._motion, self._others = map(Corrector, split_corrections(configuration))
         self._flags = FlagCheck()
+        self._degrees = DegreeCheck()
+        self.repeater = FixRepeater()
         context = Context(motion_settings(configuration, robot), lambda: CollectedData(configuration, self._recent()))
         self.gyro = GyroFusion(context, journal.sensors.gyro)
 
     @property
     def faults(self) -> tuple[SensorFault, ...]:
         """The faults that have been found."""
-        return (*self.gyro.state.faults(self._robot), *self._bearing_faults, *self._flags.faults())
+        degrees = filter(None, [self._degrees.fault])
+        return (*self.gyro.state.faults(self._robot), *self._bearing_faults, *self._flags.faults(), *degrees)
 
     @property
     def is_carried(self) -> bool:
@@ -73,11 +78,13 @@ class OwnSensors:
 
     def pick_up(self, stamp: float) -> None:
         """Leave out the odometry and the gyro from ``stamp`` seconds on, so that the robot is located as a tag."""
+        self.repeater.release(stamp)
         if not self.is_carried:
             self._carried = stamp, inf
 
     def put_down(self, stamp: float) -> None:
         """Use the odometry and the gyro again from ``stamp`` seconds on."""
+        self.repeater.release(stamp)
         if self.is_carried:
             self._carried = self._carried[0], stamp
 
@@ -88,6 +95,11 @@ class OwnSensors:
             if start < self._carried[1] and end > self._carried[0]:
                 return None
         corrected = self._motion.apply(measured)
+        if isinstance(corrected, Movement):
+            self._degrees.add_odometry(corrected)
+        elif isinstance(corrected, Fix):
+            self._degrees.add_fix(corrected)
+            return None if self._degrees.fault else corrected
         return None if corrected is None else self._flags.apply(corrected)
 
     def note(self, sealed: Sealed, now: float) -> None:

@@ -8,20 +8,24 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
 from typing import Any, Union, get_args
 
 import msgspec
+from msgspec import UNSET, UnsetType
 
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.size_limits import LINE_BYTES, json_problem
 from dgorl.io.text import nearest, quoted
+from dgorl.live.agent.held_fix import HeldFix
 from dgorl.measurements import (
     LARGEST,
     WORLD,
     Bearing,
     Covariance,
     Displacement,
+    Fix,
     FramePose,
     Height,
     Measurement,
@@ -32,6 +36,7 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.protocol.bundles.bundle import Moved
+from dgorl.sensing.fixes import DOCK_SIGMA, dock_fix, invalid_fix, project_gnss, variances_of
 from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of, without_antennas
 from dgorl.sensing.radio import needs_origin
 from dgorl.sensing.screening import invalid_value
@@ -112,6 +117,29 @@ class _Height(_Line, frozen=True, tag="height"):
     sigma: float | None = None
 
 
+class _Fix(_Line, frozen=True, tag="fix", omit_defaults=True):
+    """The unchecked values of a fix. With ``hold``, the agent repeats it until the robot moves."""
+
+    stamp: float
+    x: float | None = None
+    y: float | None = None
+    theta: float | None = None
+    sigma: float | None = None
+    heading_sigma: float | None = None
+    covariance: tuple[float, ...] | None = None
+    antenna: tuple[float, float] | None = None
+    latitude: float | UnsetType | None = UNSET
+    longitude: float | None = None
+    hold: bool = False
+
+
+class _Dock(_Line, frozen=True, tag="dock"):
+    stamp: float
+    dock: str
+    sigma: float = DOCK_SIGMA[0]
+    heading_sigma: float = DOCK_SIGMA[1]
+
+
 class _OdometryPose(_Line, frozen=True, tag="odometry_pose"):
     stamp: float
     x: float
@@ -129,8 +157,8 @@ class Carried(_Line, frozen=True, tag="carried"):
     stamp: float
 
 
-Notice = Moved | Carried | FramePose
-"""The lines that hold no measurement."""
+Notice = Moved | Carried | FramePose | HeldFix
+"""The lines that are no plain measurement."""
 
 
 def _line(kind: Kind) -> Any:
@@ -142,7 +170,20 @@ def _line(kind: Kind) -> Any:
 _SCALAR_LINES = {_line(kind): kind for kind in KINDS}
 
 _AnyLine: Any = Union[
-    (_Odometry, _Displacement, _YawRate, _Height, _Position, _Pose, _OdometryPose, _Moved, Carried, *_SCALAR_LINES)
+    (
+        _Odometry,
+        _Displacement,
+        _YawRate,
+        _Height,
+        _Position,
+        _Pose,
+        _OdometryPose,
+        _Moved,
+        Carried,
+        _Fix,
+        _Dock,
+        *_SCALAR_LINES,
+    )
 ]
 _lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
 
@@ -195,8 +236,14 @@ def read_line(
     elif fields.get(SENDER, robot) != robot:
         _check_own_line(fields, robot, team)
         on_unknown_key(f"the key `from` of {fields['type']} lines is not used, because this agent is no gateway")
+    if ahead:
+        parsed = _shift_timestamps(parsed, ahead)
+    measured: Measurement | Notice | tuple[Range, Bearing]
     try:
-        measured = _measured(_shift_timestamps(parsed, ahead) if ahead else parsed, robot)
+        if isinstance(parsed, _Fix | _Dock):
+            measured = _fix(parsed, robot, configuration or Configuration())
+        else:
+            measured = _measured(parsed, robot)
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
     if isinstance(measured, tuple) and not (configuration and needs_origin(configuration, *robots_of(measured[0]))):
@@ -250,6 +297,10 @@ def line_of(measurement: Measurement | Notice, sender: str | None = None) -> byt
             parsed = _YawRate(stamp, yaw_rate)
         case Height(_, stamp, z, sigma):
             parsed = _Height(stamp, z, sigma)
+        case Fix():
+            parsed = _fix_line(measurement, hold=False)
+        case HeldFix(fix):
+            parsed = _fix_line(fix, hold=True)
         case FramePose(_, stamp, x, y, theta):
             parsed = _OdometryPose(stamp, x, y, theta)
         case Moved(stamp):
@@ -306,6 +357,29 @@ def _shift_timestamps(parsed: _Line, ahead: float) -> _Line:
     """Return the line with ``ahead`` seconds subtracted from its timestamps."""
     stamps = {name: getattr(parsed, name) - ahead for name in ("start", "end", "stamp") if hasattr(parsed, name)}
     return msgspec.structs.replace(parsed, **stamps)
+
+
+def _fix_line(fix: Fix, *, hold: bool) -> _Fix:
+    antenna = fix.antenna if any(fix.antenna) else None
+    return _Fix(fix.stamp, fix.x, fix.y, fix.theta, fix.sigma, fix.heading_sigma, fix.covariance, antenna, hold=hold)
+
+
+def _fix(line: _Fix | _Dock, robot: str, configuration: Configuration) -> Fix | HeldFix:
+    if robot in configuration.tags:
+        raise MeasurementError(f"{robot} is a tag, and only a robot with odometry can use fixes; leave them out")
+    if isinstance(line, _Dock):
+        fix = dock_fix(robot, line.stamp, line.dock, configuration)
+        return HeldFix(replace(fix, sigma=line.sigma, heading_sigma=line.heading_sigma))
+    is_gnss = line.latitude is not UNSET and line.x is None
+    position: tuple[Any, Any] = (line.latitude, line.longitude) if is_gnss else (line.x, line.y)
+    heading_sigma = None if line.theta is None else line.heading_sigma
+    if reason := invalid_fix(position, (line.sigma, heading_sigma, *variances_of(line.covariance)), is_gnss=is_gnss):
+        raise InvalidValue(reason)
+    antenna = line.antenna or (0.0, 0.0)
+    fix = Fix(robot, line.stamp, *position, line.theta, line.sigma, heading_sigma, line.covariance, antenna)
+    if is_gnss:
+        fix = project_gnss(fix, configuration)
+    return HeldFix(fix) if line.hold else fix
 
 
 def _measured(parsed: _Line, robot: str) -> Measurement | Notice | tuple[Range, Bearing]:

@@ -7,7 +7,8 @@ from math import inf
 
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.protocol.bundles.bundle import Bundle, Name
-from dgorl.protocol.bundles.wire import GYRO_VERSION, format_version
+from dgorl.protocol.bundles.envelope import VERSION
+from dgorl.protocol.bundles.wire import FIX_VERSION, format_version
 
 CHECK_INTERVAL_S = 5.0
 """The interval between checks in seconds. A bundle reaches a neighbor with a good link well within this time."""
@@ -25,12 +26,14 @@ class UpgradeCheck:
     def __init__(self) -> None:
         self._next_check = -inf
         self._probe: Name | None = None
+        self._probe_version = VERSION
         self._missed: dict[str, int] = {}
         self._reported: set[str] = set()
 
     def note_published(self, bundle: Bundle) -> None:
         """Remember sent data in a newer format, which old versions reject, to detect outdated peers."""
-        if self._probe is None and format_version(bundle) >= GYRO_VERSION:
+        if (version := format_version(bundle)) > self._probe_version:
+            self._probe_version = version
             self._probe = bundle.name
 
     def warnings(self, gossip: Gossip, outdated_hash: bytes, now: float) -> Iterator[tuple[str, str]]:
@@ -43,9 +46,13 @@ class UpgradeCheck:
             return
         lacking = set() if self._probe is None else gossip.lacking(self._probe, now)
         self._missed = {robot: self._missed.get(robot, 0) + 1 for robot in lacking}
+        content = "gyro-aided odometry or NLOS probabilities"
+        if self._probe_version == FIX_VERSION:
+            content = "fixes or the times of its last motion"
+        self._probe_version = VERSION
         self._next_check, self._probe = now + CHECK_INTERVAL_S, None
         for robot, missed in self._missed.items():
             if missed >= MISSED_CHECKS and robot not in self._reported:
                 self._reported.add(robot)
-                cause = f"{robot} does not accept this robot's gyro-aided odometry or NLOS probabilities"
+                cause = f"{robot} does not accept this robot's {content}"
                 yield robot, f"{cause}; upgrade {robot} if it runs an older version"

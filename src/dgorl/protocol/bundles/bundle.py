@@ -14,6 +14,7 @@ from typing import NamedTuple
 from dgorl.measurements import (
     ClockReading,
     Displacement,
+    Fix,
     FramePose,
     Height,
     Measurement,
@@ -62,6 +63,9 @@ class Bundle:
     poses: tuple[RelativePose, ...] = ()
     frame_pose: FramePose | None = None
     """The robot's own pose in the team frame, if it announces one."""
+    fixes: tuple[Fix, ...] = ()
+    moved_at: float | None = None
+    """When the robot last moved. It is set with ``motion.stays_when_off``, if the odometry begins at rest."""
 
     @property
     def name(self) -> Name:
@@ -71,7 +75,7 @@ class Bundle:
     @property
     def measurements(self) -> tuple[Measurement, ...]:
         """All measurements in the bundle. Clock samples are not included."""
-        return (*self.odometry, *self.readings, *self.heights, *self.poses)
+        return (*self.odometry, *self.readings, *self.heights, *self.poses, *self.fixes)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right, insort
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from math import cos, sin
@@ -14,12 +14,14 @@ import numpy as np
 from dgorl import se2
 from dgorl.errors import MeasurementError
 from dgorl.estimator.sensors.gyro import GyroFusion
+from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.selection import UNREPORTED, Order, pose_order, sample
 from dgorl.measurements import (
     WORLD,
     ClockReading,
     Covariance,
     Displacement,
+    Fix,
     Height,
     Measurement,
     Odometry,
@@ -30,8 +32,10 @@ from dgorl.measurements import (
 )
 from dgorl.protocol.bundles.bundle import Bundle, Moved, segment_epoch
 from dgorl.protocol.bundles.gyro_queue import GyroQueue
+from dgorl.protocol.bundles.last_motion import LastMotion
 from dgorl.protocol.bundles.wire import LIMITS, NAMES, ROWS, SizeLimits, peers, size
 from dgorl.sensing.kinds import KINDS, robots_of, values_of
+from dgorl.sensing.rest import motion_of
 
 CLOCK_SAMPLE_INTERVAL_S = 1.0
 """A robot publishes at most one clock sample of each peer in this many seconds."""
@@ -41,6 +45,9 @@ MOST_CLOCK_SAMPLES = 64
 
 CONTIGUOUS_S = 1e-6
 """Two odometry rows are contiguous if the gap between them is at most this many seconds."""
+
+FIX_MEMORY_S = 5.0
+"""Sent fixes are remembered this long, so that no others of the same second follow."""
 
 ROWS_WAITING = 100_000
 """The largest number of measurements that wait for a bundle. Further ones are dropped and counted."""
@@ -67,6 +74,7 @@ class Bundler:
         substep: float = 0.0,
         limits: SizeLimits = LIMITS,
         gyro: GyroFusion | None = None,
+        last_motion: LastMotion | None = None,
     ) -> None:
         self.team, self.robot, self.epoch = team, robot, epoch
         self.sequence, self.track = sequence, track
@@ -74,6 +82,8 @@ class Bundler:
         self._substep, self._limits = substep, limits
         self._waiting: list[Measurement] = []
         self._gyro = GyroQueue(gyro or GyroFusion())
+        self._last_motion = last_motion
+        self._sent_fixes = Fixes()
         self._moved: list[float] = []
         self._kidnapped_at = -np.inf
         self._clock_samples: dict[tuple[str, int], ClockReading] = {}
@@ -94,9 +104,7 @@ class Bundler:
         if isinstance(measurement, YawRate):
             self._gyro.add(measurement)
             return
-        exchange = (
-            None if isinstance(measurement, OdometryRow | Height | RelativePose) else values_of(measurement).exchange
-        )
+        exchange = values_of(measurement).exchange if isinstance(measurement, Scalar) else None
         if not -(2**63) <= (exchange or 0) < 2**63:
             raise MeasurementError(f"exchange must fit a 64-bit integer, got {exchange}")
         if len(self._waiting) >= ROWS_WAITING:
@@ -143,6 +151,8 @@ class Bundler:
         for index, part in enumerate(parts):
             track, own_clocks = self.track + index, clocks if index == len(parts) - 1 else ()
             bundles.extend(self._bundles(part, own_clocks, track, now))
+        if self._last_motion is not None:
+            bundles = list(map(self._last_motion.mark, bundles))
         self.track += len(bounds)
         self.sequence += len(bundles)
         return tuple(replace(bundle, sequence=self.sequence - len(bundles) + k) for k, bundle in enumerate(bundles))
@@ -179,9 +189,18 @@ class Bundler:
         kept += poses
         heights: list[Height] = [row for row in rows if isinstance(row, Height)]
         kept += sample(heights, _height_order, 1)
-        if len(kept) < len(rows):
-            self.dropped["more readings than count"] += len(rows) - len(kept)
-        return kept
+        fixes = [row for row in rows if isinstance(row, Fix)]
+        if surplus := len(rows) - len(kept) - len(fixes):
+            self.dropped["more readings than count"] += surplus
+        return [*kept, *self._thin_fixes(fixes)]
+
+    def _thin_fixes(self, fixes: Iterable[Fix]) -> Iterator[Fix]:
+        """Yield the fixes that an estimator would keep. Most sources are faster, so the others count as no loss."""
+        for fix in sorted(fixes, key=lambda fix: fix.order):
+            if not self._sent_fixes.has(fix):
+                self._sent_fixes.add([fix])
+                self._sent_fixes.keep(fix.stamp - FIX_MEMORY_S, np.inf)
+                yield fix
 
     def _split_by_segment(self, rows: Sequence[Measurement], bounds: Sequence[float]) -> list[list[Measurement]]:
         """Split measurements at the kidnapping times in ``bounds``. Odometry that spans one of them is dropped."""
@@ -231,10 +250,12 @@ class Bundler:
             tuple(clocks),
             tuple(m for m in rows if isinstance(m, Height)),
             tuple(m for m in rows if isinstance(m, RelativePose)),
+            fixes=tuple(m for m in rows if isinstance(m, Fix)),
         )
-        tables = (steps, bundle.heights, bundle.poses)
+        tables = (steps, bundle.heights, bundle.poses, bundle.fixes)
+        largest = bundle if self._last_motion is None else replace(bundle, moved_at=np.inf)
         longest = max(*map(len, tables), *Counter(map(type, bundle.readings)).values())
-        if longest <= ROWS and len(peers(bundle)) <= NAMES and size(bundle) <= self._limits.bundle:
+        if longest <= ROWS and len(peers(bundle)) <= NAMES and size(largest) <= self._limits.bundle:
             return [bundle]
         count = len(rows) + len(clocks)
         if count == 1:
@@ -291,7 +312,7 @@ def _composed(rows: Sequence[OdometryRow]) -> Displacement:
     x, y, theta, covariance = 0.0, 0.0, 0.0, np.zeros((3, 3))
     stated = all(_stated(row) is not None for row in rows)
     for row in rows:  # Scalars are used because this runs for every row of fast odometry.
-        dx, dy, dtheta = _delta(row)
+        dx, dy, dtheta = motion_of(row)
         c, s = cos(theta), sin(theta)
         dx, dy = c * dx - s * dy, s * dx + c * dy
         if (values := _stated(row)) is not None:
@@ -312,13 +333,6 @@ def _order(row: Scalar) -> Order:
 
 def _height_order(row: Height) -> Order:
     return row.stamp, row.robot, row.robot, row.z, row.sigma or 0.0, 0, 0, UNREPORTED
-
-
-def _delta(row: OdometryRow) -> tuple[float, float, float]:
-    """Return the motion (dx, dy, dtheta) of an odometry measurement in meters and radians. The angle is not wrapped."""
-    if isinstance(row, Displacement):
-        return row.dx, row.dy, row.dtheta
-    return se2.arc((row.v, 0.0, row.omega), row.end - row.start)
 
 
 def _stated(row: OdometryRow) -> Covariance | None:

@@ -22,6 +22,7 @@ from dgorl.measurements import (
     ClockReading,
     Covariance,
     Displacement,
+    Fix,
     FramePose,
     Height,
     Measurement,
@@ -54,6 +55,9 @@ NLOS_VERSION = 3
 
 GATEWAY_VERSION = 4
 """The format version of the gateway's bundles, which name the tag or beacon that made each measurement."""
+
+FIX_VERSION = 5
+"""The format version of bundles with fixes or with ``moved_at``."""
 
 ROWS = 1024
 """The largest number of rows of one kind in a bundle."""
@@ -99,6 +103,17 @@ class _Height(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_field
     sigma: float | None = None
 
 
+class _Fix(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True, gc=False):
+    stamp: Index
+    x: float
+    y: float
+    theta: float | None = None
+    sigma: float | None = None
+    heading_sigma: float | None = None
+    covariance: Annotated[tuple[float, ...], Meta(max_length=6)] | None = None
+    antenna: tuple[float, float] = (0.0, 0.0)
+
+
 class Body(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
     """A decoded bundle of measurements whose values are not checked yet.
 
@@ -139,7 +154,19 @@ _GYRO_AIDED: tuple[str, Any, list[Any]] = "gyro_aided", Annotated[list[Index], M
 """Indices of the gyro-aided odometry rows. Twists are counted first, then displacements."""
 _SENDERS: tuple[str, Any, list[Any]] = "senders", Annotated[list[Index], Meta(max_length=4 * ROWS)], []
 """In the gateway's bundles, the name that made each of the ``readings`` and then each of the heights."""
-_FIELDS = [*map(_table, KINDS[:3]), _CLOCKS, _HEIGHTS, _POSES, _GYRO_AIDED, _SENDERS, *map(_table, KINDS[3:])]
+_FIXES: tuple[str, Any, list[Any]] = "fixes", Annotated[list[_Fix], Many], []
+_MOVED_AT: tuple[str, Any, list[Any]] = "moved_at", Annotated[list[float], Meta(max_length=1)], []
+_FIELDS = [
+    *map(_table, KINDS[:3]),
+    _CLOCKS,
+    _HEIGHTS,
+    _POSES,
+    _GYRO_AIDED,
+    _SENDERS,
+    _FIXES,
+    _MOVED_AT,
+    *map(_table, KINDS[3:]),
+]
 TABLES = tuple(name for name, _, _ in _FIELDS)
 """The names of the tables that follow the odometry, in wire order. A new table must be appended."""
 
@@ -156,6 +183,8 @@ def seal(bundle: Bundle, signer: Signer) -> Sealed:
 
 def format_version(bundle: Bundle) -> int:
     """Return the oldest format version that can carry the bundle."""
+    if bundle.fixes or bundle.moved_at is not None:
+        return FIX_VERSION
     if bundle.robot == WORLD:
         return GATEWAY_VERSION
     if any(values_of(m).nlos_probability is not None for m in bundle.readings):
@@ -165,7 +194,7 @@ def format_version(bundle: Bundle) -> int:
 
 def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
     """Return the unverified signature and the body of a bundle of any known format version. Raises Rejected."""
-    return unwrap(data, largest, GATEWAY_VERSION)
+    return unwrap(data, largest, FIX_VERSION)
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
@@ -244,6 +273,8 @@ def _valid_bundle(body: Body) -> Bundle:
         raise Rejected(Reason.MALFORMED, str(error)) from error
     if not -LARGEST <= bundle.cut <= LARGEST:
         raise Rejected(Reason.MALFORMED, "the bundle's creation time is invalid")
+    if bundle.moved_at is not None and not abs(bundle.moved_at) <= LARGEST:
+        raise Rejected(Reason.MALFORMED, "the time of the robot's last motion is invalid")
     if any(known_at(m) > bundle.cut for m in bundle.measurements):
         raise Rejected(Reason.MALFORMED, "a measurement is later than the bundle's creation time")
     return bundle
@@ -283,6 +314,8 @@ def encode(bundle: Bundle) -> bytes:
         [names[p.robot], stamps[p.stamp], *map(short, (p.x, p.y, p.theta)), [short(value) for value in p.covariance]]
         for p in bundle.poses
     ]
+    by_table["fixes"] = [_fix_row(fix, stamps[fix.stamp]) for fix in bundle.fixes]
+    by_table["moved_at"] = [] if bundle.moved_at is None else [short(bundle.moved_at)]
     rows = sorted(bundle.odometry, key=lambda row: isinstance(row, Displacement))
     by_table["gyro_aided"] = [index for index, row in enumerate(rows) if row.gyro_aided]
     if bundle.robot == WORLD:
@@ -297,6 +330,13 @@ def encode(bundle: Bundle) -> bytes:
         *by_table.values(),
     ]
     return msgspec.msgpack.encode(_trimmed(head, tables))
+
+
+def _fix_row(fix: Fix, stamp_index: int) -> list[Any]:
+    optional = [None if value is None else short(value) for value in (fix.theta, fix.sigma, fix.heading_sigma)]
+    covariance = fix.covariance and list(map(short, fix.covariance))
+    antenna = list(map(short, fix.antenna)) if any(fix.antenna) else None
+    return _trimmed([stamp_index, short(fix.x), short(fix.y)], [*optional, covariance, antenna])
 
 
 def _frame_values(pose: FramePose | None) -> list[float]:
@@ -357,6 +397,8 @@ def _bundle(body: Body) -> Bundle:
         tuple(Height(next(senders, me), t[m.stamp], m.z, m.sigma) for m in by_table["heights"]),
         tuple(RelativePose(me, names[peer], t[stamp], *values) for peer, stamp, *values in by_table["poses"]),
         _frame_pose(body, epoch),
+        tuple(Fix(me, t[stamp], *values) for stamp, *values in map(msgspec.structs.astuple, by_table["fixes"])),
+        next(iter(by_table["moved_at"]), None),
     )
 
 

@@ -11,7 +11,18 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.journal.schema import Kind, Run, SensorRecord, facts_of, hexadecimal, jumps_of, sensors_of
+from dgorl.protocol.bundles.envelope import stated_version
+from dgorl.protocol.bundles.wire import FIX_VERSION
+from dgorl.protocol.journal.schema import (
+    NEWEST_VERSION,
+    Kind,
+    Run,
+    SensorRecord,
+    facts_of,
+    hexadecimal,
+    jumps_of,
+    sensors_of,
+)
 
 BATCH = 500
 """The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
@@ -62,7 +73,8 @@ class Entries:
     def raise_version(self, version: int) -> None:
         """Mark the journal as being of at least this format version. Existing entries stay as they are."""
         (present,) = self._database.execute("PRAGMA user_version").fetchone()
-        self._database.execute(f"PRAGMA user_version = {max(present, version)}")
+        if version > present:
+            self._database.execute(f"PRAGMA user_version = {version}")
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
         """Replace the list of the team's robots in the record of the agent's latest start."""
@@ -190,6 +202,8 @@ class Entries:
         return row[0] if row else 0
 
     def _insert(self, sealed: Entry | Sealed) -> int:
+        if stated_version(sealed.data) == FIX_VERSION:
+            self.raise_version(NEWEST_VERSION)
         number = self._database.execute(
             f"INSERT INTO entries (kind, robot, epoch, sequence, body) VALUES ({Kind.BUNDLE}, ?, ?, ?, ?)",
             (*_name(sealed), sealed.data),

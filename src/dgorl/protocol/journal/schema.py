@@ -40,7 +40,7 @@ TAGS_VERSION = 3
 GATEWAY_VERSION = 4
 """The version of a journal of a team in which a tag or a gateway runs an agent."""
 NEWEST_VERSION = 5
-"""The version of a journal in which a run has a setting that release 0.7.0 lacks."""
+"""The version of a journal with a setting or a bundle format that release 0.7.0 lacks."""
 
 LARGEST_BUNDLE = 2**20
 """The size limit in bytes for reading a stored bundle. It is far above the limit on the network."""

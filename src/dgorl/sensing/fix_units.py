@@ -1,0 +1,53 @@
+"""Notices fixes that have degrees of latitude and longitude in place of meters."""
+
+from __future__ import annotations
+
+from math import hypot, inf
+
+from dgorl.measurements import Fix, Movement
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.rest import motion_of
+
+LEAST_TRAVEL_M = 2.0
+"""The fixes are judged each time that the robot has driven this far."""
+MOST_DEGREES_PER_METER = 1e-4
+"""A meter is about 1e-5 degrees. The margin allows for noise and for high latitudes."""
+LONGEST_PAUSE_S = 10.0
+"""After a longer pause between fixes, the robot may have returned to the same position."""
+
+
+class DegreeCheck:
+    """Compares how far one robot's fixes move with its odometry. ``fault`` is set while they appear to be degrees."""
+
+    def __init__(self) -> None:
+        self.fault: SensorFault | None = None
+        self._first: Fix | None = None
+        self._last_stamp = -inf
+        self._travel_m = 0.0
+
+    def add_odometry(self, row: Movement) -> None:
+        """Count the distance that the robot has driven."""
+        if self._first is not None:
+            self._travel_m += hypot(*motion_of(row)[:2])
+
+    def add_fix(self, fix: Fix) -> None:
+        """Judge the next fix."""
+        first = self._first
+        has_paused = fix.stamp - self._last_stamp > LONGEST_PAUSE_S
+        self._last_stamp = fix.stamp
+        if first is not None and not has_paused:
+            change = hypot(fix.x - first.x, fix.y - first.y)
+            if change > MOST_DEGREES_PER_METER * max(self._travel_m, LEAST_TRAVEL_M):
+                self.fault = None
+            elif self._travel_m < LEAST_TRAVEL_M:
+                return
+            elif change > 0 and max(abs(fix.x), abs(fix.y)) <= 360:
+                self.fault = self.fault or _fixes_in_degrees(first)
+        self._first = fix
+        self._travel_m = 0.0
+
+
+def _fixes_in_degrees(first: Fix) -> SensorFault:
+    symptom = "hardly changes while the robot drives, so x and y appear to be degrees instead of meters"
+    advice = "give them as `latitude` and `longitude`, and set `origin` in team.yaml"
+    return SensorFault(first.robot, "position of the fixes", first.stamp, symptom, "these fixes are left out", advice)
