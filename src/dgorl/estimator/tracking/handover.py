@@ -7,7 +7,7 @@ to that time too, and the newcomers join each of its hypotheses. No measurement 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from math import floor, inf, nextafter
 
@@ -21,7 +21,6 @@ from dgorl.estimator.calibration.scatter import measure_scatter
 from dgorl.estimator.expansion.reunion import orient_parked
 from dgorl.estimator.graph.component import CoarsePose, Component, PoseSequence, Step, find_links, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
-from dgorl.estimator.graph.propagation import relative_to
 from dgorl.estimator.graph.window import Window, assemble, load_into_core
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
@@ -76,31 +75,7 @@ def hand_over(
     track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
-    if _contradicts_graph(track, component, view, () if earlier is None else earlier.members):
-        raise Undetermined("the replay has left the merged poses")
     return track
-
-
-def _contradicts_graph(track: Track, graph: Component, view: MeasurementView, old: Collection[SegmentKey]) -> bool:
-    """Return whether a replay rules out where the graph has a new member. One of the two is then confidently wrong.
-
-    The innovations do not show this if the replay explains its error by blocked links.
-    """
-    keys = graph.segments
-    poses, covariance = track.graph_state(view)
-    current = [k for k, key in enumerate(keys) if graph.sequences[key].last == track.stamp * KEYFRAMES_PER_SECOND]
-    searched = np.array([graph.sequences[key].poses[-1] for key in keys])
-    floor_variance = view.given.status.accuracy**2 / TRACKING.disagreement_sigmas**2 * np.eye(2)
-    for a in (k for k in current if not keys[k].beacon):
-        seen = relative_to(poses, covariance, a)
-        for b in (k for k in current if keys[a] not in old or keys[k] not in old):
-            gap = (se2.between(searched[a], searched[b]) - seen[b].pose)[:2]
-            if (
-                gap @ np.linalg.solve(seen[b].covariance[:2, :2] + floor_variance, gap)
-                > TRACKING.disagreement_sigmas**2
-            ):
-                return True
-    return False
 
 
 def _spread_by_offsets(view: MeasurementView, window: Window, rows: Indices, now: float) -> Array | float:

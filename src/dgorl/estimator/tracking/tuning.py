@@ -17,8 +17,6 @@ class TrackingTuning:
     replay_variance_factor: float = 9.0
     replay_sigmas: tuple[float, float, float] = (0.1, 0.1, 0.07)
     """Its covariance is this many times the graph's, plus these σ in meters and radians for what the graph ignores."""
-    disagreement_sigmas: float = 10.0
-    """A replay that ends this many of its own σ from the graph's poses is refused. The graph is the less accurate."""
     linked_variance_factor: float = 2.0
     """The factor on the graph's covariance for a track that measured relative poses start without a replay."""
     graph_update_s: float = 10.0
