@@ -148,7 +148,7 @@ def _journeys(seeds: range, seconds: float) -> str:
             ]
         )
     header = (
-        *("Maneuvers after the first fix", "Odometry type", "Located (%)", "In the worst run (%)"),
+        *("Maneuvers after the initialization", "Odometry type", "Located (%)", "In the worst run (%)"),
         *("Within 1 m of the slots (%)", "Runs always within 1 m", "Largest slot error (m)", "Time to assemble (s)"),
         *("Maneuver offered (%)", "Closest approach (m)"),
     )

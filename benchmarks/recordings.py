@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 import dgorl
-from benchmarks.scoring import SCORE_COLUMNS, Options, median_first_fix, run, score, table
+from benchmarks.scoring import SCORE_COLUMNS, Options, median_initialization_time, run, score, table
 from dgorl import Bearing, Log, YawRate
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import known_at
@@ -57,14 +57,20 @@ def measure(options: Options) -> str:
     if not rows:
         raise dgorl.DgorlError(f"{options.data}: this folder contains none of {', '.join(missing)}")
     note = f"\n\nThese recordings were absent and are not measured: {', '.join(missing)}." if missing else ""
-    return table(("Recording", "Sensors", "Initial poses", *SCORE_COLUMNS, "First fix (s)"), rows) + note
+    return table(("Recording", "Sensors", "Initial poses", *SCORE_COLUMNS, "Initialization (s)"), rows) + note
 
 
 def _row(recording: Recording, options: Options) -> list[str]:
     log = load(recording, options)
     records = run(log, recording.initial, egos=recording.egos)
     pairs = [pair for pair in records.between_robots() if pair.peer in (recording.peers or log.robots)]
-    return [recording.title, recording.sensors, recording.initial, *score(pairs).cells(), median_first_fix(pairs)]
+    return [
+        recording.title,
+        recording.sensors,
+        recording.initial,
+        *score(pairs).cells(),
+        median_initialization_time(pairs),
+    ]
 
 
 def load(recording: Recording, options: Options) -> Log:

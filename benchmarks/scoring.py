@@ -99,7 +99,7 @@ def has_wrong_distance(pair: PairRecord) -> Array:
 
 
 def typical_error(pairs: Sequence[PairRecord]) -> float:
-    """Return the median position error since each pair's first fix in meters, whatever the status, or NaN.
+    """Return the median position error since each pair's initialization in meters, whatever the status, or NaN.
 
     Unlike the RMSE of the located positions, it does not rise if more of them are located.
     """
@@ -108,7 +108,7 @@ def typical_error(pairs: Sequence[PairRecord]) -> float:
     return float(np.median(squared)) ** 0.5 if len(squared) else nan
 
 
-def median_first_fix(pairs: Sequence[PairRecord]) -> str:
+def median_initialization_time(pairs: Sequence[PairRecord]) -> str:
     """Return the median time until a pair is first located, as a table cell."""
     return median_time(pair.t[pair.located].min(initial=inf) - pair.t[0] for pair in pairs)
 

@@ -4,7 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, median_first_fix, number, run, score, table
+from benchmarks.scoring import (
+    SCORE_COLUMNS,
+    Options,
+    describe_seeds,
+    median_initialization_time,
+    number,
+    run,
+    score,
+    table,
+)
 from dgorl import Scenario, simulate
 
 SEEDS = 5
@@ -54,7 +63,7 @@ def measure(options: Options) -> str:
         pairs = [pair for log in logs for pair in run(log, initial).between_robots()]
         baseline_logs = logs if initial == "known" else []
         baseline = [pair for log in baseline_logs for pair in run(log, initial, "dead-reckoning").between_robots()]
-        extra = number(score(baseline).all_rmse_m), median_first_fix(pairs)
+        extra = number(score(baseline).all_rmse_m), median_initialization_time(pairs)
         rows.append([title, sensors, initial, *score(pairs).cells(), *extra])
-    header = ("Team", "Sensors", "Initial poses", *SCORE_COLUMNS, "Dead reckoning (m)", "First fix (s)")
+    header = ("Team", "Sensors", "Initial poses", *SCORE_COLUMNS, "Dead reckoning (m)", "Initialization (s)")
     return f"{table(header, rows)}\n\n{describe_seeds(seeds)}"

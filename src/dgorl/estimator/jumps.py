@@ -28,7 +28,7 @@ def add_jumps(checkpoint: Checkpoint, runs: Sequence[Run], limits: StatusLimits)
 
 
 def add_tag_jumps(counts: Mapping[Pair, int], runs: Sequence[Run], configuration: Configuration) -> Mapping[Pair, int]:
-    """Return the counters with the jumps of the tags in some runs. The first fix of a declared tag is no jump."""
+    """Return the counters with the jumps of the tags in some runs. The initialization of a declared tag is no jump."""
     more = {}
     for run in runs:
         for tag, count in run.core.tag_jumps().items():

@@ -1,8 +1,8 @@
 """The initial guess of a group: the poses that the replay accepted, joined and extended to the ends of every piece.
 
-The checkpoints are visited from the last to the first, so each pose comes from the latest one that estimated it.
-Where none did, as before the first fix, the robots are tracked backward in time. Dead reckoning alone would drift so
-far that the robust kernel ignores the measurements. A forward pass then completes the ends in the same way.
+The checkpoints are visited from the last to the first, so each pose comes from the latest one that estimated it. Where
+none did, as before the initialization, the robots are tracked backward in time. Dead reckoning alone would drift so far
+that the robust kernel ignores the measurements. A forward pass then completes the ends in the same way.
 """
 
 from __future__ import annotations

@@ -20,6 +20,8 @@ pytestmark = pytest.mark.long
 
 ROBOTS = ("r1", "r2", "r3")
 PARKED = 60.0
+REJOIN_S = 4.0
+"""A restarted agent takes the messages of its first 2 s for replays, and then asks for them again."""
 
 
 def parked_lab(folder, *, stays=True, later=(), **options):
@@ -69,7 +71,7 @@ def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
     lab = parked_lab(tmp_path, stays=False)
     before = lab.reports["r1"][-1]
     reload(lab, {"maneuvers": {"speed": 0.2}})
-    lab.run(PARKED + 2)
+    lab.run(PARKED + REJOIN_S)
     assert_tracked(lab)
     after = lab.reports["r1"][-1]
     assert after.team_pose.pose == pytest.approx(before.team_pose.pose, abs=0.05)
@@ -80,14 +82,16 @@ def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_retiring_a_robot_keeps_the_poses_of_the_others(tmp_path):
     lab = parked_lab(tmp_path, off={"r1": (PARKED, 200.0)})
     lab.team = replace(lab.team, robots={name: lab.team.robots[name] for name in ROBOTS[1:]})
     reload(lab, {})
-    lab.run(PARKED + 2)
+    lab.run(PARKED + REJOIN_S)
     assert_tracked(lab, ROBOTS[1:])
 
 
+@pytest.mark.slow
 def test_a_robot_that_crashes_is_located_without_driving(tmp_path):
     lab = parked_lab(tmp_path)
     lab.stop("r2")
@@ -97,7 +101,7 @@ def test_a_robot_that_crashes_is_located_without_driving(tmp_path):
     assert_tracked(lab)
 
 
-@pytest.mark.parametrize("stays", [True, False])
+@pytest.mark.parametrize("stays", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_robots_that_boot_far_apart_are_located_only_if_they_stay(tmp_path, stays):
     lab = parked_lab(tmp_path, stays=stays)
     shut_down(lab, *ROBOTS)
@@ -149,12 +153,13 @@ def test_the_calibration_outlasts_a_night_unless_its_settings_change(tmp_path, s
     assert speed_scale() == pytest.approx(learned if is_kept else 1.0, abs=0.005)
 
 
+@pytest.mark.slow
 def test_a_damaged_state_is_ignored(tmp_path):
     lab = parked_lab(tmp_path)
     shut_down(lab, "r1")
     with closing(sqlite3.connect(tmp_path / "r1.journal")) as database, database:
         database.execute("""UPDATE facts SET value = replace(value, '"upper":[', '"upper":[1,') WHERE name = 'saved'""")
     lab.start("r1")
-    lab.run(PARKED + 2)
+    lab.run(PARKED + REJOIN_S)
     assert lab.reports["r1"][-1].peers["r2"].status == "ambiguous"
     assert contents(tmp_path / "r1.journal").runs[-1].run.state is None

@@ -1,7 +1,7 @@
 """Tests whether the ranges confirm the travel from which a hypothesis derives a robot's heading.
 
-Before its first fix, no tracker judges a robot's wheels. If they report travel while it stands, the optimizer points
-that travel where the ranges object least, and the heading then looks certain.
+Before its initialization, no tracker judges a robot's wheels. If they report travel while it stands, the optimizer
+points that travel where the ranges object least, and the heading then looks certain.
 """
 
 from __future__ import annotations
