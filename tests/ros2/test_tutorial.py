@@ -64,11 +64,11 @@ class Robot:
                 pose = planar(each.transform.translation, each.transform.rotation)
                 yield each.header.frame_id, seconds(each.header), pose
 
-    def poses(self) -> dict[float, Array]:
+    def poses(self, frame: str = "team") -> dict[float, Array]:
         """Compose each odometry transform with the newest valid one from the team frame that arrived before it."""
         found, valid_until, T_team_odom = {}, 0.0, np.zeros(3)
         for parent, stamp, pose in self.transforms():
-            if parent == "team":
+            if parent == frame:
                 valid_until, T_team_odom = stamp, pose
             elif stamp <= valid_until:
                 found[stamp] = se2.compose(T_team_odom, pose)
@@ -130,9 +130,9 @@ def score(robots: dict[str, Robot], since: float) -> float:
     return rmse
 
 
-def tutorial_script(domains: list[int]) -> str:
+def tutorial_script(domains: list[int], name: str = "ros2-robot") -> str:
     """Return the tutorial's commands with free domains and ports. They record the process of each node."""
-    page = (ROOT / "docs/tutorials/ros2-robot.md").read_text("utf-8")
+    page = (ROOT / f"docs/tutorials/{name}.md").read_text("utf-8")
     (script,) = (block["body"] for block in BLOCK.finditer(page) if "ros2sim" in block["body"])
     script = script.replace("\\\n", "").replace(
         "--domains 11 12 13", f"--domains {' '.join(map(str, domains))} --port {free_port()}"

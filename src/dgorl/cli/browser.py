@@ -19,10 +19,12 @@ from dgorl.io.dates import date_suffix
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
+from dgorl.plotting.page.contents import site_pose
 from dgorl.plotting.page.server import served
 from dgorl.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
+from dgorl.sensing.faults import FIX
 
 REFRESH_PERIOD_S = 0.35
 """The time between refreshes. It is shorter than the 0.5 s between the telemetry messages of a robot."""
@@ -59,7 +61,9 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
                 "version": telemetry["version"],
             }
             peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
-            views[name] = RobotView(peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors)
+            views[name] = RobotView(
+                peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors, seen.bulletin.world_pose
+            )
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
     stalled = [
         name for name, view in views.items() if view.age < LATE_AFTER_S and state["robots"][name]["says"]["stalled"]
@@ -72,6 +76,7 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
         remarks(state),
         stalled=stalled,
         silent_radios=state["silent_radios"],
+        wrong_fixes=state["wrong_fixes"],
     )
 
 
@@ -93,15 +98,31 @@ def serve_replay(
                 if page.watched and time.monotonic() - last > REFRESH_PERIOD_S:
                     last = time.monotonic()
                     views = {
-                        ego: RobotView(estimate, anchors=anchors if ego == WORLD else None)
+                        ego: RobotView(
+                            estimate,
+                            anchors=anchors if ego == WORLD else None,
+                            world_pose=site_pose(estimate.team_pose),
+                        )
                         for ego, estimate in tick.estimates.items()
                     }
                     stalled = [ego for ego, estimate in tick.estimates.items() if estimate.stalled]
                     faults = outages_in(tick)
                     warnings = [*(f"{ego}: {STALLED}" for ego in stalled), *(fault.what for fault in faults)]
-                    silent = [fault.robot for fault in faults]
+                    silent = [fault.robot for fault in faults if fault.is_silence]
+                    lost = [fault.robot for fault in faults if fault.sensor == FIX]
                     when = f"{tick.stamp:.1f} s of the log{date_suffix(tick.stamp)}"
-                    page.show(snapshot(title, robots, views, when, warnings, stalled=stalled, silent_radios=silent))
+                    page.show(
+                        snapshot(
+                            title,
+                            robots,
+                            views,
+                            when,
+                            warnings,
+                            stalled=stalled,
+                            silent_radios=silent,
+                            wrong_fixes=lost,
+                        )
+                    )
                 yield tick
 
         yield show_and_yield()

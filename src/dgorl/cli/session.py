@@ -21,6 +21,7 @@ from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.log import check_log_quickly
+from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport
 from dgorl.diagnostics.setting_names import check_setting_names
@@ -183,6 +184,7 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     log, configuration = apply_corrections(log, configuration)
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
     findings += check_tag_settings(log, configuration)
+    findings += check_maps(log, configuration) if configuration.clock == "shared" else ()
     doubts = check_anchors(log, configuration, proves=False) if configuration.clock == "shared" else []
     findings += (each for each in doubts if each.level in (Level.WARNING, Level.PROBLEM))
     if initial == "known":

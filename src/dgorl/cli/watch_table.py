@@ -16,7 +16,7 @@ from rich.text import Text
 
 from dgorl.cli.table import LOCATED
 from dgorl.cli.terminal import plain_text
-from dgorl.sensing.faults import SILENT, SILENT_ADVICE
+from dgorl.sensing.faults import SILENT, SILENT_ADVICE, wrong_fixes
 
 COLORS = {"tracked": "green", "position": "cyan", "unobservable": "yellow", "ambiguous": "magenta", "isolated": "red"}
 STALLED = "is stalled: it stands while its wheels report motion"
@@ -88,9 +88,11 @@ class _Fitted:
 def remarks(state: Mapping[str, Any], ego: str | None = None) -> list[str]:
     """Return one line for each robot that is missing, misconfigured, rejected, badly calibrated or has a bad link.
 
-    Silent radios and a stale team file come first. With ``ego``, the other lines are only about that robot.
+    Faults and a stale team file come first. With ``ego``, the other lines are only about that robot.
     """
     lines = [f"{name}: its radio {SILENT}; {SILENT_ADVICE}" for name in state.get("silent_radios", ())]
+    faults = (wrong_fixes(name, since) for name, since in state.get("wrong_fixes", {}).items())
+    lines += [f"{fault.what}; {fault.advice}" for fault in faults]
     if is_stale := state.get("stale_team_file"):
         lines.append("this monitor uses a different team.yaml than all running agents; restart it with their file")
     for name, robot in state["robots"].items():

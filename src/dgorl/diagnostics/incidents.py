@@ -1,4 +1,4 @@
-"""Replays a log to find stalled robots and silent radios, which the short windows of the repairs can miss."""
+"""Replays a log to find stalled robots, silent radios and wrong fixes, which the repairs' short windows can miss."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.outages import describe_outages, outages_in
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
 from dgorl.logs.log import Log
-from dgorl.measurements import Range
+from dgorl.measurements import Fix, Range
 from dgorl.replay import replay
-from dgorl.sensing.faults import RADIO, SensorFault
+from dgorl.sensing.faults import SensorFault
 
 
 def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool = True) -> Iterator[Finding]:
-    """Warn of each silent radio, and of each robot that has stood while its wheels reported motion."""
+    """Warn of silent radios, wrong fixes, and of each robot that has stood while its wheels reported motion."""
     robots = sorted(set(log.robots) - configuration.tags)
-    if not any(isinstance(m, Range) for m in log.measurements):
+    if not any(isinstance(m, Range | Fix) for m in log.measurements):
         return
     # The checkpoints hold the tracker's verdict, so the updates between them can be few.
     coarse = merge(configuration, {"period": CHECKPOINT_INTERVAL / 2}, "the check for stalls")
@@ -37,6 +37,6 @@ def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool
         outages.update(outages_in(tick))
         if with_stalls and (checkpoint := ticks.checkpoint) is not None:
             accidents, end = checkpoint.accidents_after(accidents), tick.stamp
-    yield from (warning(RADIO, each["what"], each["advice"]) for each in describe_outages(outages))
+    yield from (warning(each["sensor"], each["what"], each["advice"]) for each in describe_outages(outages))
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
     yield from (warning("wheels", what, advice) for what, advice in describe_stalls(list_stalls(spans)))

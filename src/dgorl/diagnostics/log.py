@@ -18,6 +18,7 @@ from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, find_quick_mistakes, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
@@ -117,6 +118,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     if (is_shared or log.live) and not is_unusable:
         yield from check_incidents(log, configuration, with_stalls=not report.mistakes)
     yield from (*bearings, *truth)
+    yield from check_maps(log, configuration) if is_shared else ()
     yield from check_tags(log, configuration)
     yield from check_anchors(log, repaired) if is_shared else ()
 

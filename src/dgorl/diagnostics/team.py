@@ -18,7 +18,7 @@ from dgorl.live.telemetry.snapshot import clocks_ahead
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
 from dgorl.sensing.corrections import describe_unknown_names
-from dgorl.sensing.faults import RADIO, SILENT, SILENT_ADVICE
+from dgorl.sensing.faults import FIX, RADIO, SILENT, SILENT_ADVICE
 
 AREA = "network"
 CLOCKS = "clocks"
@@ -112,6 +112,7 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
         yield from _own_reports(robots[robot], robots)
     for name in heard.watch.silent_radios(heard.now):
         yield warning(RADIO, f"{name}: its radio {SILENT}", SILENT_ADVICE)
+    yield from (warning(FIX, fault.what, fault.advice) for fault in heard.watch.wrong_fixes(heard.now))
     yield from _upgrades(heard)
     yield from _files(heard)
     yield from coincident_beacons(team.configuration)

@@ -1,4 +1,4 @@
-"""Lists the times in which the estimates of a replay have reported silent radios."""
+"""Lists the times in which the estimates of a replay have reported silent radios or wrong fixes."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 from dgorl.io.dates import date_suffix
 from dgorl.replay import Tick
-from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.faults import FIX, SensorFault
 
 Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
@@ -21,8 +21,25 @@ def outages_in(tick: Tick) -> Outages:
 def describe_outages(outages: Outages) -> list[dict[str, Any]]:
     """Return the entries of the summary's ``faults``."""
     entries = []
-    for fault, until in outages.items():
+    for fault, until in _join_overlaps(outages).items():
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
-        what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
+        if fault.sensor == FIX:
+            what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
+        else:
+            what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
         entries.append({**vars(fault), "until": until, "what": what})
     return entries
+
+
+def _join_overlaps(outages: Outages) -> Outages:
+    """Join the wrong fixes of a robot that overlap in time, because estimates can differ on when they began."""
+    joined = {fault: until for fault, until in outages.items() if fault.sensor != FIX}
+    latest: dict[str, SensorFault] = {}
+    for fault in sorted(outages.keys() - joined.keys(), key=lambda fault: (fault.since, fault.robot)):
+        earlier = latest.get(fault.robot)
+        if earlier is not None and fault.since <= joined[earlier]:
+            joined[earlier] = max(joined[earlier], outages[fault])
+        else:
+            latest[fault.robot] = fault
+            joined[fault] = outages[fault]
+    return joined

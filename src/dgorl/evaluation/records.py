@@ -121,7 +121,7 @@ class Records:
         trajectories: For a smoothed log, the positions (T, 2) of each robot in one frame, by method and robot.
         team_poses: For each ego robot, its poses in the team frame by update time. Updates without one are omitted.
         tag_readings: The edges of the measurements of tags, in the order of time.
-        outages: For each silent radio, the time of the last update that reported it.
+        outages: For each silent radio or wrong fix, the time of the last update that reported it.
     """
 
     egos: tuple[str, ...]

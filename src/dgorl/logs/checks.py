@@ -13,9 +13,10 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.logs.log import Log, in_order
-from dgorl.measurements import Bearing, Measurement, Movement, Odometry, Range, YawRate, known_at
+from dgorl.measurements import Bearing, Fix, Measurement, Movement, Odometry, Range, YawRate, known_at
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.fix_units import find_fixes_in_degrees
 from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import base_class
 from dgorl.sensing.mirrored_bearings import mirrored_bearings
@@ -43,6 +44,11 @@ def with_checked_sensors(
     if any(isinstance(m, Range) and m.nlos_probability for m in others):
         kept, stuck_flags = without_stuck_flags(kept)
         faults += stuck_flags
+    if Fix in present and (in_degrees := find_fixes_in_degrees(kept)):
+        count = len(kept)
+        kept = [m for m in kept if not (isinstance(m, Fix) and m.robot in in_degrees)]
+        skipped["fix in degrees instead of meters"] += count - len(kept)
+        faults += in_degrees.values()
     settings, action = dict(log.configuration), "only the side, left or right, is used"
     if Bearing in present and (mirrored := list(mirrored_bearings(kept, configuration.bearings, action))):
         declared = configuration.bearings.mirrored

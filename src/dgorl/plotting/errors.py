@@ -65,7 +65,7 @@ def plot_errors(ego: str, peers: Mapping[str, PairRecord], path: Path, lines: Se
             _draw_statuses(upper, traces[peer])
             upper.set_title(peer, color=colors[peer], pad=9)
             upper.annotate(
-                _first_fix_caption(traces[peer]), (1, 1), (0, 9), "axes fraction", "offset points",
+                _initialization_caption(traces[peer]), (1, 1), (0, 9), "axes fraction", "offset points",
                 fontsize=8, color=GREY, ha="right",
             )  # fmt: skip
             upper.tick_params(labelbottom=False)
@@ -102,7 +102,7 @@ def _draw_statuses(axes: Axes, record: PairRecord) -> None:
     _draw_periods(axes, list(_periods(record)), 1.0, 1.0 + STATUS_BAND_HEIGHT, clip_on=False)
 
 
-def _first_fix_caption(record: PairRecord) -> str:
+def _initialization_caption(record: PairRecord) -> str:
     """Return a caption that says when the other robot's position first became known."""
     seconds = time_to_track(record)
     return "never located" if seconds is None else f"located after {seconds:.1f} s"

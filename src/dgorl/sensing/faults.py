@@ -35,8 +35,13 @@ class SensorFault:
 
     @property
     def is_silence(self) -> bool:
-        """Whether this is a silent radio, which every robot reports, and not only its owner."""
+        """Whether this is a silent radio."""
         return self.symptom == SILENT
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether the team has found this fault, so that every robot reports it."""
+        return self.is_silence or self.sensor == FIX
 
     @property
     def kind(self) -> tuple[str, str, str]:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Iterable
 from math import hypot, inf
 
-from dgorl.measurements import Fix, Movement
+from dgorl.measurements import Fix, Measurement, Movement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.rest import motion_of
 
@@ -21,6 +23,8 @@ class DegreeCheck:
 
     def __init__(self) -> None:
         self.fault: SensorFault | None = None
+        self.votes = 0
+        """How many more of the verdicts were for degrees than for meters."""
         self._first: Fix | None = None
         self._last_stamp = -inf
         self._travel_m = 0.0
@@ -39,12 +43,28 @@ class DegreeCheck:
             change = hypot(fix.x - first.x, fix.y - first.y)
             if change > MOST_DEGREES_PER_METER * max(self._travel_m, LEAST_TRAVEL_M):
                 self.fault = None
+                self.votes -= 1
             elif self._travel_m < LEAST_TRAVEL_M:
                 return
             elif change > 0 and max(abs(fix.x), abs(fix.y)) <= 360:
                 self.fault = self.fault or _fixes_in_degrees(first)
+                self.votes += 1
         self._first = fix
         self._travel_m = 0.0
+
+
+def find_fixes_in_degrees(measurements: Iterable[Measurement]) -> dict[str, SensorFault]:
+    """Return the fault of each robot most of whose fixes are in degrees. The measurements must be in time order."""
+    checks = defaultdict[str, DegreeCheck](DegreeCheck)
+    faults: dict[str, SensorFault] = {}
+    for m in measurements:
+        if isinstance(m, Movement):
+            checks[m.robot].add_odometry(m)
+        elif isinstance(m, Fix):
+            checks[m.robot].add_fix(m)
+            if fault := checks[m.robot].fault:
+                faults.setdefault(m.robot, fault)
+    return {robot: fault for robot, fault in faults.items() if checks[robot].votes > 0}
 
 
 def _fixes_in_degrees(first: Fix) -> SensorFault:

@@ -16,6 +16,7 @@ from dgorl.logs.truth import stationary_truth
 from dgorl.measurements import Height, Measurement, Movement, Range, Start
 from dgorl.se2 import Array, wrap
 from dgorl.sensing.kinds import robots_of
+from dgorl.simulation.fixes import simulate_fixes
 from dgorl.simulation.gyro import yaw_rates
 from dgorl.simulation.links import radio_of
 from dgorl.simulation.odometry import odometry
@@ -45,6 +46,7 @@ def record_motion(scenario: Scenario, team: Trajectories) -> Log:
     for k, robot in enumerate(scenario.names):
         measurements += odometry(scenario, robot, team.twists[:, k], stamps)
         measurements += yaw_rates(scenario, robot, team.turns[:, k], stamps) if scenario.gyro else ()
+        measurements += simulate_fixes(scenario, robot, team.poses[:, k], stamps)
     for (i, a), (j, b) in combinations(enumerate(scenario.names), 2):
         measurements += scalar_measurements(
             scenario, a, b, team.poses[1:, [i, j]], team.heights[1:, [i, j]], stamps[1:]

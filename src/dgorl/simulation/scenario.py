@@ -204,6 +204,8 @@ class Scenario:
     """Factor on the reach of ranges and RSSI for each rack that a link crosses, from 0 to 1."""
     range_slow_distance: float = 0.0
     """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's excess."""
+    fixes: tuple[Literal["docks", "map", "lost", "gnss"], ...] = ()
+    """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -258,7 +260,7 @@ class Scenario:
         coverage = min(pi * min(self.comm_range / self.area, 1.0) ** 2, 1.0) if is_spread_out else 1.0
         links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons + self.people)
         per_link = {"rssi": 2, "range": self.antennas**2, "bearing": 2, "pose": 1}
-        per_robot = 1 + self.terrain + self.gyro * self.gyro_rate * self.period
+        per_robot = 1 + len(self.fixes) + self.terrain + self.gyro * self.gyro_rate * self.period
         return self.steps * (
             self.robots * per_robot + self.drones + links * sum(per_link[s] for s in set(self.sensors))
         )

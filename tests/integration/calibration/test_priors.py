@@ -133,7 +133,7 @@ def test_one_radio_may_be_off_by_a_meter():
 
 
 @pytest.mark.long
-def test_the_first_fix_does_not_confirm_an_offset_that_no_range_shows():
+def test_the_initialization_does_not_confirm_an_offset_that_no_range_shows():
     """Robots that stay far apart cannot tell an offset from a longer distance."""
     log = with_offsets((0.375, 0.375, 0.375), steps=80, area=40.0, speed=0.5, range_sigma=0.03)
     assert score(run(log, "unknown", period=2.0).between_robots()).coverage > 0.8

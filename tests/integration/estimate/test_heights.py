@@ -105,6 +105,6 @@ def test_team_with_drones_initializes_from_unknown_poses() -> None:
         log = simulate(scenario)
         records = collect(replay(log, log.settings({"period": 2.0}), initial="unknown"), log.truth).between_robots()
         errors = np.concatenate([(r.pose - r.truth)[r.located, :2] for r in records])
-        assert len(errors) > 0.25 * sum(len(r.t) for r in records)  # The first fix can take half of the log.
+        assert len(errors) > 0.25 * sum(len(r.t) for r in records)  # The initialization can take half of the log.
         squares.append(float((errors**2).sum(axis=1).mean()))
     assert squares[1] < 1.5**2 * squares[0]

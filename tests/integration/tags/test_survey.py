@@ -54,7 +54,7 @@ def test_a_wrong_survey_lowers_the_status(stated):
     assert "`beacons`" in next(each for each in found if each.reason_code is ReasonCode.ANCHOR_MISMATCH).resolve_by
 
 
-def test_a_survey_that_misfits_from_the_start_gives_no_first_fix():
+def test_a_survey_that_misfits_from_the_start_gives_no_initialization():
     log = log_of(route=lambda t: stroll(t + 14.0), seconds=6)
     assert not any(each.status is Status.POSITION for each in estimates(log, settings(SITE | SWAPPED), after=0.0))
 

@@ -35,7 +35,7 @@ from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
 from dgorl.logs.time_span import crop, find_span
 from dgorl.protocol.releases import Settings
-from dgorl.sensing.faults import RADIO
+from dgorl.sensing.faults import FIX, RADIO
 
 OTHER_PATH = "choose another path with --write"
 UNREADABLE = "docs/reference/log-formats.md describes the formats"
@@ -160,6 +160,8 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     if counts[Level.WARNING]:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
         opening = "The data do not fit:" if is_misfit else "No problem was found, but"
+        if any(finding.area == FIX for finding in findings):
+            opening = "Some fixes are wrong:"
         if any(finding.area == RADIO for finding in findings):
             opening = "A radio has fallen silent:"
         return f"{opening} see the {counted(counts[Level.WARNING], 'warning')} marked with ! above{notes}."

@@ -65,7 +65,7 @@ class Options(RobotOptions):
     odom_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/odom"
     """The name of a robot's odometry frame."""
     team_tf: bool = False
-    """Publish the transform from the team frame to this robot's odom frame."""
+    """Publish the transform from the team frame to this robot's odom frame, unless its `fix` topic's node does."""
     team_frame: Annotated[str, arg(metavar="FRAME")] = "team"
     """The name of the team frame."""
     peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
@@ -174,6 +174,8 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     anchors, tags = team.anchors_for(options.robot), sorted(team.configuration.tags)
     robots = list(dict.fromkeys([*team.robots, *tags]))
     check_ros_names(robots)
+    docks = team.configuration.docks
+    check_ros_names(docks)
     if anchors is not None and (options.tf or options.team_tf):
         raise ConfigurationError(f"--tf and --team-tf need odometry, which {options.robot} lacks. Leave them out.")
     bag_map = read_map()
@@ -197,6 +199,8 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         peer_radius=radius,
         motion=motion_settings(team.configuration, options.robot),
         anchors=anchors,
+        docks=tuple(docks),
+        expects_fixes=bool(docks or team.configuration.origin) or any(each.fix for each in bag_map.robots.values()),
     )
 
 

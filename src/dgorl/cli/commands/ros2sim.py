@@ -46,6 +46,8 @@ class Options:
     """One ROS domain for all robots, or one for each (default: $ROS_DOMAIN_ID, or 0)."""
     leader_speed: Annotated[float, arg(metavar="M/S")] = 0.2
     """Speed of r1."""
+    amcl: bool = False
+    """Let r1 publish its pose in a map and the transform to its odom frame, as AMCL does."""
     port: Annotated[int, arg(metavar="PORT")] = 7451
     """The first of the agents' ports on loopback."""
     seed: Annotated[int, arg(metavar="N")] = 0
@@ -74,14 +76,18 @@ def main(options: Options) -> None:
             settings = NodeSettings(f"dgorl_simulation_{domain}", "/", domain, options.middleware, options.ros_python)
             nodes[domain] = stack.enter_context(closing(open_node(settings)[1]))
         with output_folder(options.out, "ros2sim") as folder:
-            for name, contents in (("map.yaml", topic_map(loop)), ("team.yaml", team_file(loop, options.port))):
+            topics = topic_map(loop, has_amcl=options.amcl)
+            for name, contents in (("map.yaml", topics), ("team.yaml", team_file(loop, options.port))):
                 (folder / name).write_text(yaml.safe_dump(contents, sort_keys=False), encoding="utf-8")
         places = ", ".join(f"{name} in domain {domain}" for name, domain in domain_of.items())
         print(printable(f"Wrote team.yaml and map.yaml to {options.out}. Simulating {places}."), flush=True)
         stop = stack.enter_context(StopSignals())
         try:
             team = SimulatedTeam(
-                loop, {name: nodes[domain] for name, domain in domain_of.items()}, options.leader_speed
+                loop,
+                {name: nodes[domain] for name, domain in domain_of.items()},
+                options.leader_speed,
+                has_amcl=options.amcl,
             )
             due = time.monotonic()
             for seconds, truth in team.run():

@@ -17,7 +17,7 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, LATE
-from dgorl.measurements import LARGEST, WORLD, Measurement, RelativePose
+from dgorl.measurements import LARGEST, WORLD, Fix, Measurement, RelativePose
 
 KEYFRAME_TOLERANCE_S = 1e-9
 """A timestamp within this many seconds before a keyframe counts as being at that keyframe."""
@@ -56,6 +56,8 @@ class FilterTeam:
         """Add a measurement of any robot."""
         if isinstance(measurement, RelativePose) and measurement.reference != WORLD:
             self.history.rejected["relative pose, which this estimator cannot use"] += 1
+        elif isinstance(measurement, Fix):
+            self.history.rejected["fix, which this estimator cannot use"] += 1
         else:
             self.history.add(measurement)
 

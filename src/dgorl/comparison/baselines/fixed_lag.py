@@ -25,7 +25,7 @@ from dgorl.estimator.graph.propagation import Relative, relative_to
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE
-from dgorl.measurements import LARGEST, WORLD, Measurement
+from dgorl.measurements import LARGEST, WORLD, Fix, Measurement
 from dgorl.se2 import Array
 
 COARSE, FINE = 1.0, 0.01
@@ -99,7 +99,10 @@ class FixedLagTeam:
 
     def add(self, measurement: Measurement) -> None:
         """Add a measurement of any robot."""
-        self.history.add(measurement)
+        if isinstance(measurement, Fix):
+            self.history.rejected["fix, which this estimator cannot use"] += 1
+        else:
+            self.history.add(measurement)
 
     def update(self, now: float) -> SmootherState:
         """Update the smoother, and return the newest poses with their joint covariance at time ``now``.

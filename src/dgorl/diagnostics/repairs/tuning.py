@@ -103,7 +103,7 @@ class Tuning:
     most_short: float = 0.1
     """At most this share of a name's ranges may be too short for the replay's poses. No obstacle shortens a range."""
     most_lost: float = 0.15
-    """The repairs may lower the share of sound, located estimates by this much, as a later first fix does by chance."""
+    """The repairs may lower the share of sound, located estimates by this much, as a later initialization can."""
 
 
 TUNING = Tuning()

@@ -18,7 +18,6 @@ from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
-from dgorl.live.agent.held_fix import HeldFix
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
@@ -40,6 +39,7 @@ from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.sensing.corrections import describe_unknown_names
+from dgorl.sensing.held_fix import HeldFix
 from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
@@ -498,7 +498,14 @@ class Agent:
             head = self._telemetry.head(now)
             silent = [fault.robot for fault in report.faults if fault.is_silence]
             details = write_details(
-                head, report.peers, links, self._signer, is_stalled=report.stalled, silent_radios=silent
+                head,
+                report.peers,
+                links,
+                self._signer,
+                is_stalled=report.stalled,
+                silent_radios=silent,
+                faults=report.faults,
+                team_pose=report.team_pose,
             )
             self.transport.send(DETAILS, details)
         self.transport.send(TELEMETRY, bulletin)

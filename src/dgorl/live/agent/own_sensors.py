@@ -10,7 +10,6 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.live.agent.held_fix import FixRepeater
 from dgorl.measurements import Bearing, Fix, Measurement, Movement, YawRate
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
@@ -20,6 +19,7 @@ from dgorl.sensing.corrections import Corrector, split_corrections
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import DegreeCheck
 from dgorl.sensing.gyro_check import Context
+from dgorl.sensing.held_fix import FixRepeater
 from dgorl.sensing.mirrored_bearings import mirrored_bearings
 from dgorl.sensing.nlos_flags import FlagCheck
 from dgorl.sensing.witness import CollectedData

@@ -18,7 +18,6 @@ from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.size_limits import LINE_BYTES, json_problem
 from dgorl.io.text import nearest, quoted
-from dgorl.live.agent.held_fix import HeldFix
 from dgorl.measurements import (
     LARGEST,
     WORLD,
@@ -37,6 +36,7 @@ from dgorl.measurements import (
 )
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.sensing.fixes import DOCK_SIGMA, dock_fix, invalid_fix, project_gnss, variances_of
+from dgorl.sensing.held_fix import HeldFix
 from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of, without_antennas
 from dgorl.sensing.radio import needs_origin
 from dgorl.sensing.screening import invalid_value
@@ -298,9 +298,9 @@ def line_of(measurement: Measurement | Notice, sender: str | None = None) -> byt
         case Height(_, stamp, z, sigma):
             parsed = _Height(stamp, z, sigma)
         case Fix():
-            parsed = _fix_line(measurement, hold=False)
+            return fix_line(measurement)
         case HeldFix(fix):
-            parsed = _fix_line(fix, hold=True)
+            return fix_line(fix, hold=True)
         case FramePose(_, stamp, x, y, theta):
             parsed = _OdometryPose(stamp, x, y, theta)
         case Moved(stamp):
@@ -359,9 +359,18 @@ def _shift_timestamps(parsed: _Line, ahead: float) -> _Line:
     return msgspec.structs.replace(parsed, **stamps)
 
 
-def _fix_line(fix: Fix, *, hold: bool) -> _Fix:
+def fix_line(fix: Fix, *, hold: bool = False, is_gnss: bool = False) -> bytes:
+    """Return the JSON line of a fix. With ``is_gnss``, its x and y are the latitude and the longitude."""
     antenna = fix.antenna if any(fix.antenna) else None
-    return _Fix(fix.stamp, fix.x, fix.y, fix.theta, fix.sigma, fix.heading_sigma, fix.covariance, antenna, hold=hold)
+    line = _Fix(fix.stamp, fix.x, fix.y, fix.theta, fix.sigma, fix.heading_sigma, fix.covariance, antenna, hold=hold)
+    if is_gnss:
+        line = msgspec.structs.replace(line, x=None, y=None, latitude=fix.x, longitude=fix.y)
+    return msgspec.json.encode(line)
+
+
+def dock_line(dock: str, stamp: float) -> bytes:
+    """Return the JSON line that says that the robot stands in a dock at ``stamp`` seconds."""
+    return msgspec.json.encode(_Dock(stamp, dock))
 
 
 def _fix(line: _Fix | _Dock, robot: str, configuration: Configuration) -> Fix | HeldFix:

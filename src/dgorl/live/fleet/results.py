@@ -182,8 +182,8 @@ def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str,
 
 def _tick(report: Report, pace: RecordingClock) -> Tick:
     stamp = pace.to_recording(report.stamp)
-    silent = tuple(fault for fault in report.faults if fault.is_silence)
-    estimate = replace(_estimate(report, stamp), faults=silent)
+    shared = tuple(fault for fault in report.faults if fault.is_shared)
+    estimate = replace(_estimate(report, stamp), faults=shared)
     if (own_reports := report.calibration) is not None:
         known = TeamCalibration(pace.to_recording(own_reports.stamp), own_reports.parameters, own_reports.noise)
         estimate = replace(estimate, calibration=known)

@@ -11,14 +11,15 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 
 from dgorl.errors import DgorlError
-from dgorl.live.agent.sensor_lines import Carried, line_of
+from dgorl.live.agent.sensor_lines import Carried, dock_line, line_of
 from dgorl.live.ros2 import sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.outputs import Outputs
-from dgorl.live.ros2.settings import BridgeSettings
+from dgorl.live.ros2.settings import BridgeSettings, ros_name
 from dgorl.live.telemetry.report import Prediction, Report, read_prediction, read_report
 from dgorl.measurements import WORLD
 from dgorl.protocol.bundles.bundle import Moved
@@ -56,7 +57,13 @@ class Bridge:
             log.info("the service `carried` was called, so the odometry is ignored until `moved` is called")
             send_line(line_of(Carried(settings.now())))
 
+        def report_docked(dock: str, _: bytes) -> None:
+            log.info("the robot stands in a dock", extra={"fields": {"dock": dock}})
+            send_line(dock_line(dock, settings.now()))
+
         try:
+            for dock in settings.docks:
+                node.serve(f"{self._outputs.prefix}dock/{ros_name(dock)}", partial(report_docked, dock))
             node.serve(self._outputs.prefix + "moved", report_moved)
             node.serve(self._outputs.prefix + "carried", report_carried)
             node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.lost_peers.clear())

@@ -23,6 +23,7 @@ from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import FramePose
 from dgorl.se2 import Array
@@ -91,12 +92,11 @@ class Inputs:
     def use_map(self, bag_map: BagMap) -> None:
         """Switch to a new assignment of topics to robots and sensors at the next :meth:`poll`.
 
-        The robot's own odometry and gyro continue without a gap.
+        The robot's own odometry, gyro and fixes continue without a gap.
         """
         if bag_map != self._map:
             self._map, self._expected = bag_map, self._expected_topics(bag_map)
-            own = bag_map.robots[self._settings.robot]
-            kept = {source.topic for source in (own.odometry, own.imu) if source is not None}
+            kept = bag_map.robots[self._settings.robot].own_topics
             self._subscriptions = {topic: entry for topic, entry in self._subscriptions.items() if topic in kept}
 
     def is_needed(self, topic: str) -> bool:
@@ -146,6 +146,17 @@ class Inputs:
                 faults.append(SensorFault(robot, "antenna", since, symptom, action, advice))
         return faults
 
+    @property
+    def has_other_localizer(self) -> bool:
+        """Whether the source of the robot's fixes publishes the transform to ``odom``, which can have one parent."""
+        source = self._map.robots[self._settings.robot].fix
+        if source is None:
+            return False
+        if source.owns_tf is not None:
+            return source.owns_tf
+        subscription = self._subscriptions.get(source.topic)
+        return subscription is None or subscription.message_type != NAV_SAT_FIX
+
     def odometry_pose(self, robot: str, stamp: float) -> Array | None:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
@@ -189,6 +200,8 @@ class Inputs:
         try:
             subscription.handlers = self._handlers(topic, message_type, subscription.skipped)
             is_latched = topic == self._settings.static_tf_topic
+            if topic in self._sensors and self._map.stamps != "log":  # An old fix must not get its arrival time.
+                is_latched = self._sensors[topic].reader.is_latched
             self._node.subscribe(topic, message_type, lambda raw: self._receive(topic, subscription, raw), is_latched)
         except (DgorlError, RuntimeError) as error:
             subscription.handlers = []
@@ -286,7 +299,7 @@ class Inputs:
     def _report_missing(self) -> None:
         published = [topic for topic, entry in self._subscriptions.items() if entry.is_published]
         own = self._map.robots[self._settings.robot]
-        missing = [source.topic for source in (own.odometry, own.imu) if source and source.topic not in published]
+        missing = [topic for topic in own.own_topics if topic not in published]
         silent = (rule.topic for rule in self._map.readings if not rule.topics(published))
         missing += [topic for topic in silent if "{" in topic or self.is_needed(topic)]
         if missing:

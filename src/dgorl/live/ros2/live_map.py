@@ -15,6 +15,7 @@ from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import nearest, quoted
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
+from dgorl.logs.bags.message_types import FIXES
 from dgorl.logs.bags.readings import RadioNames
 from dgorl.measurements import WORLD
 
@@ -63,7 +64,8 @@ def read_live_map(
     def resolved(entry: Robot) -> Robot:
         odometry = entry.odometry and replace(entry.odometry, topic=resolve(entry.odometry.topic, namespace))
         imu = entry.imu and replace(entry.imu, topic=resolve(entry.imu.topic, namespace))
-        return replace(entry, odometry=odometry, imu=imu, truth=None)
+        fix = entry.fix and replace(entry.fix, topic=resolve(entry.fix.topic, namespace))
+        return replace(entry, odometry=odometry, imu=imu, fix=fix, truth=None)
 
     robots = {name: replace(resolved(bag_map.robots.get(name, Robot())), is_tag=name in tags) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
@@ -72,8 +74,7 @@ def read_live_map(
 
 def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
     """Return whether a topic may carry measurements that ``robot`` made itself."""
-    entry = bag_map.robots[robot]
-    if any(source is not None and source.topic == topic for source in (entry.odometry, entry.imu)):
+    if topic in bag_map.robots[robot].own_topics:
         return True
     return any(
         _measuring_robot(bag_map, rule, topic) in (None, robot, *bag_map.passive) for rule in _rules_of(bag_map, topic)
@@ -103,6 +104,8 @@ def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
         topics[entry.odometry.topic] = likely_odometry_type(entry.odometry)
     if entry.imu is not None:
         topics[entry.imu.topic] = IMU
+    if entry.fix is not None:
+        topics.setdefault(entry.fix.topic, FIXES[0])
     return topics
 
 

@@ -15,7 +15,7 @@ from dgorl.io.text import printable
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
 from dgorl.measurements import WORLD
 from dgorl.polar import Polar
-from dgorl.sensing.faults import RADIO, SensorFault
+from dgorl.sensing.faults import FIX, SensorFault
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"
@@ -190,8 +190,11 @@ def status(
     frame = TeamFrameStatus.VALID if report.robot == WORLD else frame
     is_valid = frame is TeamFrameStatus.VALID
     remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
+    is_lost = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
+    if is_lost:
+        remarks.append("the team contradicts this robot's fixes")
     agent = {
-        "level": OK if is_valid and not report.stalled else WARN,
+        "level": OK if not remarks else WARN,
         "name": f"dgorl/{report.robot}",
         "message": "; ".join([f"{located} of {len(report.peers)} peers located", *remarks]),
         "hardware_id": report.robot,
@@ -218,8 +221,8 @@ def status(
 
 
 def _sensor_name(fault: SensorFault) -> str:
-    """Return a name that is unique in a robot's status, which also lists the silent radios of other devices."""
-    return f"{RADIO}/{fault.robot}" if fault.is_silence else fault.sensor
+    """Return a name that is unique in a robot's status, which also lists others' silent radios and wrong fixes."""
+    return f"{fault.sensor}/{fault.robot}" if fault.is_shared else fault.sensor
 
 
 def _frame_values(own: OwnPose | None) -> dict[str, object]:

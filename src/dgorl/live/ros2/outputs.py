@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import Iterable
 from math import inf
@@ -10,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from dgorl import se2
-from dgorl.estimate import Status
+from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
@@ -18,7 +19,7 @@ from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.telemetry.report import Peer, Pose, Prediction, Report, estimates_of, without_expired
+from dgorl.live.telemetry.report import OwnPose, Peer, Pose, Prediction, Report, estimates_of, without_expired
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
@@ -39,6 +40,8 @@ TF_VALID_PERIODS = 2
 TF_MARGIN_S = 1e-5
 """A transform's date is twice this much later still, so that no round timestamp lies within this margin of it."""
 
+log = logging.getLogger("dgorl.ros2")
+
 
 class _TeamTransform(NamedTuple):
     """A published transform ``T_team_odom`` with its ``date``, and the robot's pose at ``stamp`` that it came from."""
@@ -58,6 +61,7 @@ class Outputs:
         self._frame = settings.frames.team if settings.is_among_anchors else settings.frames.base_of(settings.robot)
         self._odometry_stamp = -inf
         self._tf_topic = resolve(settings.tf_topic, settings.namespace)
+        self._has_explained_tf = False
         self._peers: list[str] = []
         self._ros_names: set[str] = set()
         self.lost_peers = LostPeers()
@@ -73,6 +77,8 @@ class Outputs:
         """Publish all messages that follow from one estimate."""
         report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
         report = without_expired(report, self._settings.now())
+        if self._is_provisional(report.team_pose):
+            report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
         header = messages.header(report.stamp, self._frame)
         self._publish_maneuver(report)
         for name, peer in report.peers.items():
@@ -109,7 +115,12 @@ class Outputs:
         for name, peer in prediction.peers.items():
             if name != WORLD:
                 self._publish_for_peer(name, "predicted_pose", self._peer_pose(header, peer))
-        self._publish_team_odometry(prediction)
+        if not self._is_provisional(prediction.team_pose):
+            self._publish_team_odometry(prediction)
+
+    def _is_provisional(self, own: OwnPose | None) -> bool:
+        """Return whether a pose is in the frame that the team uses only until its fixes begin."""
+        return self._settings.expects_fixes and own is not None and own.frame != WORLD
 
     def _peer_pose(self, header: messages.Message, peer: Peer) -> messages.Message | None:
         message = messages.peer_pose(header, peer)
@@ -133,7 +144,11 @@ class Outputs:
         if own is None:
             return
         self._publish_team_odometry(report)
-        if settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
+        if settings.team_tf and self._inputs.has_other_localizer:
+            if not self._has_explained_tf:
+                log.info("the transform to odom is left to the source of the fixes; `owns_tf: false` changes that")
+            self._has_explained_tf = True
+        elif settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
             date = report.updated + TF_VALID_PERIODS * settings.period + 2 * TF_MARGIN_S
             T_team_odom = _transform_to_odom(own.pose, T_odom_ego)
             self._team_transforms.append(_TeamTransform(date, T_team_odom, report.stamp, own.pose))

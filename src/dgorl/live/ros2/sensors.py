@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError, MeasurementError
 from dgorl.live.agent.own_sensors import LATE_INPUT_S, STARTUP_S
-from dgorl.live.agent.sensor_lines import line_of
+from dgorl.live.agent.sensor_lines import fix_line, line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
 from dgorl.live.ros2.header_clock import HeaderClock
 from dgorl.live.ros2.live_map import IMU
@@ -18,6 +18,7 @@ from dgorl.live.ros2.odometry import LiveOdometry
 from dgorl.logs.bags.antennas import RADIO_SECTIONS, frame_of
 from dgorl.logs.bags.bag import Topic
 from dgorl.logs.bags.fields import Definitions, FieldError
+from dgorl.logs.bags.fix_messages import FixReader
 from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
 from dgorl.logs.bags.imu import Averager, GyroReader
 from dgorl.logs.bags.mapping import BagMap
@@ -72,7 +73,9 @@ class TopicReader:
         self._map = replace(bag_map, readings=tuple(rule for rule in bag_map.readings if rule.pattern.fullmatch(topic)))
         self._robot, self._topic, self._type, self._layouts = robot, topic, message_type, list(layouts)
         self._offset_ns = round(entry.time_offset * 1e9)
-        self.clock = HeaderClock(may_shift=bag_map.stamps is None and not entry.time_offset)
+        self.is_latched = entry.fix is not None and entry.fix.topic == topic and entry.fix.is_latched
+        """Whether an old timestamp is normal, and no sign of another clock."""
+        self.clock = HeaderClock(may_shift=bag_map.stamps is None and not entry.time_offset and not self.is_latched)
         self._layout: Typestore | None = None
         self._takers: list[MessageCallback] = []
         self._read_poses: PoseReader = lambda _: ()
@@ -163,6 +166,8 @@ class TopicSensor:
         source, imu = self.reader.odometry, bag_map.robots[robot].imu
         self._odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
         self._gyro = GyroReader(robot, imu, tree, self.skipped) if imu and imu.topic == topic else None
+        fix = bag_map.robots[robot].fix
+        self.fixes = FixReader(bag_map, robot, message_type, tree, self.skipped) if fix and fix.topic == topic else None
         self._averager = Averager()
         self._is_radio = any(rule.section in RADIO_SECTIONS and rule.topics([topic]) for rule in bag_map.readings)
         if self._gyro is not None and message_type != IMU:
@@ -192,6 +197,8 @@ class TopicSensor:
         has_started = arrival_ns - self._first_arrival_ns > STARTUP_S * 1e9
         is_late = has_started and self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
         self._late_since = (self._late_since or seconds(stamp_ns)) if is_late else None
+        if self.fixes is not None and (fix := self.fixes.read(message, seconds(stamp_ns))):
+            yield fix_line(fix, hold=self.fixes.source.is_held, is_gnss=self.fixes.is_gnss)
         measurements: list[Measurement] = []
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
             measurements += self._averager.add(sample)

@@ -75,6 +75,9 @@ class BridgeSettings:
     """The noise and the limits of the robot's odometry."""
     anchors: Mapping[str, tuple[float, float]] | None = None
     """The positions of the surveyed beacons in meters, if the peers are in the team frame."""
+    docks: Collection[str] = ()
+    expects_fixes: bool = False
+    """Whether fixes will give the team frame. Poses in the reference's ``odom`` frame must then not pass for those."""
 
     @property
     def is_among_anchors(self) -> bool:

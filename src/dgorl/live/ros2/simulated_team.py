@@ -17,12 +17,16 @@ from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import Frames
+from dgorl.live.ros2.simulated_amcl import MAP_FRAME, SimulatedAmcl
 from dgorl.measurements import WORLD, Displacement, Movement, Range
 from dgorl.se2 import Array
 from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
 
 RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
 LEADER = "r1"
+AMCL_POSE = f"/{LEADER}/amcl_pose"
+AMCL_TOLERANCE_S = 1.0
+"""AMCL dates its transform this far ahead."""
 COMMAND_TIMEOUT_S = 0.5
 """A robot stops when its last command is this old, as real drivers do."""
 MANEUVER_TIMEOUT_S = 0.8
@@ -49,9 +53,11 @@ def team_file(loop: ClosedLoop, port: int) -> dict[str, Any]:
     return team | settings | {"transport": {"addresses": addresses}}
 
 
-def topic_map(loop: ClosedLoop) -> dict[str, Any]:
+def topic_map(loop: ClosedLoop, *, has_amcl: bool = False) -> dict[str, Any]:
     """Return the contents of the map of the topics that the simulated robots publish."""
-    robots = {name: {"odometry": f"/{name}/odom", "truth": f"/{name}/truth"} for name in loop.starts}
+    robots: dict[str, Any] = {name: {"odometry": f"/{name}/odom", "truth": f"/{name}/truth"} for name in loop.starts}
+    if has_amcl:
+        robots[LEADER]["fix"] = {"topic": AMCL_POSE, "latched": False}
     return {"robots": robots, "ranges": {"/{from}/uwb/{to}": {"value": "range", "sigma": loop.range_sigma}}}
 
 
@@ -62,7 +68,9 @@ class SimulatedTeam:
     the maneuvers of its node, because peers that are already located wait for a new robot to drive its own.
     """
 
-    def __init__(self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float) -> None:
+    def __init__(
+        self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float, *, has_amcl: bool = False
+    ) -> None:
         self._loop, self._robots, self._nodes = loop, SimulatedRobots(loop), nodes
         self._leader_speed, self._now = leader_speed, 0.0
         self._odometry = {name: np.zeros(3) for name in nodes}
@@ -82,6 +90,9 @@ class SimulatedTeam:
             for peer in sorted(nodes.keys() - {name}):
                 node.advertise(f"/{name}/uwb/{peer}", RANGE)
             node.subscribe(f"/{name}/cmd_vel", TWIST, partial(self._take_command, name), False)
+        self._amcl = SimulatedAmcl(loop.seed) if has_amcl else None
+        if has_amcl:
+            nodes[LEADER].advertise(AMCL_POSE, messages.POSE)
         nodes[LEADER].subscribe(f"/dgorl/{LEADER}/maneuver", messages.VELOCITY, self._take_maneuver, False)
 
     def run(self) -> Iterator[tuple[float, Mapping[str, Array]]]:
@@ -98,6 +109,8 @@ class SimulatedTeam:
             for name, pose in (truth := self._robots.truth).items():
                 message = {"header": messages.header(now, WORLD), "pose": messages.planar_pose(pose.tolist())}
                 self._nodes[name].publish(f"/{name}/truth", message)
+            if self._amcl is not None:
+                self._publish_amcl(self._amcl, truth[LEADER])
             for node in set(self._nodes.values()):
                 node.publish(sim_clock.TOPIC, {"clock": messages.header(now, WORLD)["stamp"]})
             yield now, truth
@@ -136,6 +149,15 @@ class SimulatedTeam:
         error = remainder(heading - self._robots.truth[LEADER][2], tau)
         steering = STEERING_GAIN_PER_S * min(max(error, -OFF_COURSE_RAD), OFF_COURSE_RAD)
         return speed if abs(error) < OFF_COURSE_RAD else 0.0, speed * curvature + steering
+
+    def _publish_amcl(self, amcl: SimulatedAmcl, T_world_base: Array) -> None:
+        node = self._nodes[LEADER]
+        if message := amcl.update(self._now, T_world_base, self._odometry[LEADER]):
+            node.publish(AMCL_POSE, message)
+        if self._has_tf:
+            header = messages.header(self._now + AMCL_TOLERANCE_S, MAP_FRAME)
+            transform = messages.transform(header, Frames().odom_of(LEADER), amcl.T_map_odom.tolist())
+            node.publish("/tf", {"transforms": [transform]})
 
     def _publish_range(self, measured: Range, ends: Sequence[str]) -> None:
         (robot, peer), frame = ends, Frames().base_of(ends[0])

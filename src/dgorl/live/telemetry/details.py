@@ -6,22 +6,25 @@ more fields.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated
 
 import msgspec
 from msgspec import Meta
 
+from dgorl.ellipse import major_sigma
 from dgorl.estimate import LinkState, ReasonCode
 from dgorl.live.gossip.messages import Head
-from dgorl.live.telemetry.report import Peer
+from dgorl.live.telemetry.report import OwnPose, Peer
 from dgorl.live.telemetry.telemetry import LARGEST_TELEMETRY, NAMES, Small, Telemetry, check_head, to_small
 from dgorl.live.transport.transport import DETAILS
-from dgorl.measurements import valid_name
+from dgorl.measurements import LARGEST, WORLD, valid_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import Text
+from dgorl.sensing.faults import FIX, SensorFault
 
 
 class Details(Head, frozen=True):
@@ -30,6 +33,7 @@ class Details(Head, frozen=True):
     Its header equals that of the telemetry message that it belongs to. Reason codes and link states are text, so that a
     monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
     ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
+    The states ``wrong_fix SINCE`` and ``world X Y THETA SIGMA`` carry numbers. The latter is the sender's own pose.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -40,6 +44,7 @@ _decoder = msgspec.msgpack.Decoder(Details)
 _CODES = {code.value: code for code in ReasonCode}
 _STALLED = "stalled"
 _SILENT = "silent"
+_WRONG_FIX = "wrong_fix"
 _STATES = {state.value: state for state in LinkState}
 
 
@@ -51,6 +56,8 @@ def write_details(
     *,
     is_stalled: bool = False,
     silent_radios: Iterable[str] = (),
+    faults: Iterable[SensorFault] = (),
+    team_pose: OwnPose | None = None,
 ) -> bytes:
     """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
 
@@ -61,6 +68,11 @@ def write_details(
     stalled = [head.robot] * is_stalled + [name for name, peer in peers.items() if peer.stalled]
     states += [(name, _STALLED) for name in stalled]
     states += [(name, _SILENT) for name in silent_radios]
+    states += [(fault.robot, f"{_WRONG_FIX} {fault.since:.1f}") for fault in faults if fault.sensor == FIX]
+    if team_pose is not None and team_pose.frame == WORLD and head.robot != WORLD:
+        x, y, theta = team_pose.pose
+        xx, xy, _, yy, _, _ = team_pose.covariance
+        states.append((head.robot, f"{WORLD} {x:.2f} {y:.2f} {theta:.3f} {major_sigma(xx, xy, yy):.3g}"))
     body = Details(*msgspec.structs.astuple(head), rows[:NAMES], states[:NAMES])  # type: ignore[call-arg]
     return wrap(DETAILS, msgspec.msgpack.encode(body), signer)
 
@@ -94,8 +106,26 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
     detailed = frozenset(name for name, _, _ in known)
     silent = frozenset(name for name, state in details.links if state == _SILENT)
     return replace(
-        bulletin, peers=peers, detailed=detailed, links=links, stalled=bulletin.robot in stalled, silent_radios=silent
+        bulletin,
+        peers=peers,
+        detailed=detailed,
+        links=links,
+        stalled=bulletin.robot in stalled,
+        silent_radios=silent,
+        wrong_fixes={name: since for name, (since,) in _numbers_in(details, _WRONG_FIX, 1)},
+        world_pose=dict(_numbers_in(details, WORLD, 4)).get(bulletin.robot),
     )
+
+
+def _numbers_in(details: Details, kind: str, count: int) -> Iterator[tuple[str, tuple[float, ...]]]:
+    """Yield the name and the numbers of each valid row of ``links`` whose state begins with the word ``kind``."""
+    for name, state in details.links:
+        word, *texts = state.split(" ")
+        if word == kind and len(texts) == count:
+            with suppress(ValueError):
+                numbers = tuple(map(float, texts))
+                if all(abs(number) <= LARGEST for number in numbers):
+                    yield name, numbers
 
 
 def _thousandths(velocity: tuple[float, float, float] | None) -> tuple[int, int, int] | None:

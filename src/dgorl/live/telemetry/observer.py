@@ -23,6 +23,7 @@ from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import LIMITS
+from dgorl.sensing.faults import SensorFault, wrong_fixes
 
 MESSAGES_PER_SECOND = 40.0
 """The rate limit for each sender. Bursts of twice this number are accepted."""
@@ -119,6 +120,12 @@ class Observer:
         """Return the robots and beacons whose radios a running agent reports as silent."""
         bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
         return sorted({name for bulletin in bulletins for name in bulletin.silent_radios})
+
+    def wrong_fixes(self, now: float) -> list[SensorFault]:
+        """Return a fault for each robot whose fixes a running agent reports as wrong."""
+        bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
+        found = {name: since for bulletin in bulletins for name, since in bulletin.wrong_fixes.items()}
+        return [wrong_fixes(name, since) for name, since in sorted(found.items())]
 
     def is_file_stale(self, hashes: Collection[bytes], now: float) -> bool:
         """Return whether all running agents share one team file, which has none of the observer's ``hashes``."""

@@ -32,6 +32,7 @@ def snapshot(
         "robots": {robot: _robot(team, seen, robot in present, clocks, now) for robot, seen in observer.robots.items()},
         "strangers": sorted({*present, *observer.strangers} - set(team.robots)),
         "silent_radios": observer.silent_radios(now),
+        "wrong_fixes": {fault.robot: fault.since for fault in observer.wrong_fixes(now)},
         "stale_team_file": observer.is_file_stale(team.accepted_hashes, now),
         "without_heading": sorted({*team.configuration.tags, *team.configuration.beacons}),
         "nameless": nameless or int(observer.nameless > 0),
@@ -102,6 +103,7 @@ def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:
         "peers": {name: _peer(peer, ago, name in bulletin.detailed) for name, peer in sorted(bulletin.peers.items())},
         "links": {name: str(state) for name, state in sorted(bulletin.links.items())},
         "stalled": bulletin.stalled,
+        "world_pose": bulletin.world_pose and list(bulletin.world_pose[:3]),
     }
 
 

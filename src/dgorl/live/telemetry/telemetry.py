@@ -121,6 +121,10 @@ class Telemetry:
     stalled: bool = False
     silent_radios: frozenset[str] = frozenset()
     """The robots and beacons whose radios this robot reports as silent, also from the second message."""
+    wrong_fixes: Mapping[str, float] = field(default_factory=dict)
+    """For each robot whose fixes the team contradicts, the time in seconds since which it does."""
+    world_pose: tuple[float, ...] | None = None
+    """The sender's x, y and heading in the world frame, and the standard deviation of its position."""
 
 
 class TelemetryWriter:

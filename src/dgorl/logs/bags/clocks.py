@@ -80,13 +80,21 @@ class Clocks:
     notes: list[str] = field(default_factory=list)
     checks_strays: bool = False
     strays: int = 0
+    latched: set[str] = field(default_factory=set)
+
+    def add_latched(self, stream: str, odometry: str) -> None:
+        """Put a stream on the clock of its robot's ``odometry``, because an old message says nothing about its own."""
+        self.latched.add(stream)
+        if odometry in self.shifts:
+            self.shifts[stream] = self.shifts[odometry]
 
     def stamp(self, stream: str, header: int, recorded: int) -> int:
         """Return the timestamp of a message in nanoseconds. ``header`` is 0 if the message has none."""
         shift = self.shifts.get(stream)
         if shift is None:
             return self.timeline(recorded)
-        if not header or (self.checks_strays and abs(header + shift - self.timeline(recorded)) > _LIMITS.stray * 1e9):
+        is_checked = self.checks_strays and stream not in self.latched
+        if not header or (is_checked and abs(header + shift - self.timeline(recorded)) > _LIMITS.stray * 1e9):
             self.strays += 1
             return self.timeline(recorded)
         return header + shift

@@ -20,6 +20,7 @@ from dgorl.logs.bags.mapping import (
     UNITS,
     Antenna,
     BagMap,
+    FixSource,
     ImuSource,
     MeasurementRule,
     PoseSource,
@@ -28,10 +29,12 @@ from dgorl.logs.bags.mapping import (
     Vector,
 )
 from dgorl.logs.text import text_of
-from dgorl.measurements import valid_name
+from dgorl.measurements import LARGEST, SMALLEST_SIGMA, valid_name
 
 KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
-ROBOT = ("odometry", "truth", "tags", "imu", "time_offset")
+ROBOT = ("odometry", "truth", "tags", "imu", "time_offset", "fix")
+FIX_SIGMAS = ("sigma", "heading_sigma")
+FIX_SWITCHES = ("heading", "hold", "latched", "owns_tf")
 SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "axes", "type", "use", "vertical")
 IMU = ("topic", "up", "frame", "unit", "scale")
 RELATIVE = ("value", "from", "to", "sigma", "variance")
@@ -137,7 +140,22 @@ class _Reader:
         truth = self._source(f"{key}.truth", data.get("truth"))
         tags, imu = self._tags(f"{key}.tags", data.get("tags", [])), self._imu(f"{key}.imu", data.get("imu"))
         time_offset = self._number(f"{key}.time_offset", data.get("time_offset", 0.0))
-        return Robot(odometry, truth, tags, imu, time_offset, is_tag)
+        fix = self._fix(f"{key}.fix", data.get("fix"))
+        if fix and is_tag:
+            raise self._error(f"{key}.fix", "needs a robot with odometry; remove it from this tag")
+        return Robot(odometry, truth, tags, imu, time_offset, is_tag, fix)
+
+    def _fix(self, key: str, value: Any) -> FixSource | None:
+        if value is None or isinstance(value, str):
+            return None if value is None else FixSource(value)
+        data = dict(self._mapping(key, value, ("topic", *FIX_SIGMAS, *FIX_SWITCHES)))
+        options = {name: data.pop(name) for name in (*FIX_SIGMAS, *FIX_SWITCHES) if name in data}
+        for name, given in options.items():
+            if name in FIX_SWITCHES and not isinstance(given, bool):
+                raise self._error(f"{key}.{name}", f"must be true or false, got {brief(repr(given))}")
+            if name in FIX_SIGMAS and not SMALLEST_SIGMA <= self._number(f"{key}.{name}", given) <= LARGEST:
+                raise self._error(f"{key}.{name}", f"must be a positive number of meters or radians, got {given}")
+        return FixSource(**self._texts(key, data), **options)
 
     def _source(self, key: str, value: Any) -> PoseSource | None:
         if value is None or isinstance(value, str):

@@ -14,11 +14,14 @@ from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
 
-MAP_VERSION = 3
+MAP_VERSION = 4
 """The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
 
-Version 3 added ``odometry: none`` and ``type: commanded``. Other maps are written as version 2 for older releases.
+Version 3 added ``odometry: none`` and ``type: commanded``, and version 4 ``fix``. A map is written in the oldest
+version from 2 on that can hold it.
 """
+
+AMCL_TOPIC = "amcl_pose"
 
 Vector = tuple[float, float, float]
 Antenna = Vector
@@ -81,6 +84,33 @@ class ImuSource:
 
 
 @dataclass(frozen=True)
+class FixSource:
+    """The topic of a robot's fixes. Only the user names it, because a guess could select the ground truth.
+
+    ``sigma`` and ``heading_sigma`` replace the messages' covariance, and ``heading`` can turn their headings off.
+    ``owns_tf`` says whether the source publishes the transform to ``odom``, which is assumed for all but GNSS.
+    """
+
+    topic: str
+    sigma: float | None = None
+    heading_sigma: float | None = None
+    heading: bool | None = None
+    hold: bool | None = None
+    latched: bool | None = None
+    owns_tf: bool | None = None
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the source is silent at rest, as AMCL is, so that its last fix is repeated."""
+        return self.topic.endswith(AMCL_TOPIC) if self.hold is None else self.hold
+
+    @property
+    def is_latched(self) -> bool:
+        """Whether the publisher is transient local, as AMCL's is. Its first message can then be of any age."""
+        return self.topic.endswith(AMCL_TOPIC) if self.latched is None else self.latched
+
+
+@dataclass(frozen=True)
 class Robot:
     """The topics and radio IDs of one robot.
 
@@ -95,6 +125,12 @@ class Robot:
     imu: ImuSource | None = None
     time_offset: float = 0.0
     is_tag: bool = False
+    fix: FixSource | None = None
+
+    @property
+    def own_topics(self) -> list[str]:
+        """The topics of the robot's odometry, gyro and fixes."""
+        return [source.topic for source in (self.odometry, self.imu, self.fix) if source is not None]
 
     @property
     def antennas(self) -> Mapping[str, Antenna]:
@@ -171,7 +207,8 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
     """Return a description of what each topic is used for."""
     found: dict[str, list[str]] = {}
     for name, robot in bag.robots.items():
-        for what, source in (("odometry", robot.odometry), ("ground truth", robot.truth), ("gyro", robot.imu)):
+        sources = ("odometry", robot.odometry), ("ground truth", robot.truth), ("gyro", robot.imu), ("fixes", robot.fix)
+        for what, source in sources:
             if source is not None:
                 found.setdefault(source.topic, []).append(f"{what} of {name}")
     for reading in bag.readings:
@@ -183,7 +220,9 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
 def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
     is_new = any(r.is_tag or (r.odometry and r.odometry.type == "commanded") for r in bag.robots.values())
-    version = MAP_VERSION if is_new else 2
+    version = 3 if is_new else 2
+    if any(robot.fix for robot in bag.robots.values()):
+        version = MAP_VERSION
     data: dict[str, Any] = {"version": version} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
     if bag.beacons:
@@ -194,7 +233,7 @@ def map_text(bag: BagMap) -> str:
 
 
 def _robot(robot: Robot) -> dict[str, Any]:
-    data = {name: _source(getattr(robot, name)) for name in ("odometry", "imu", "truth") if getattr(robot, name)}
+    data = {name: _source(getattr(robot, name)) for name in ("odometry", "imu", "truth", "fix") if getattr(robot, name)}
     if robot.is_tag:
         data["odometry"] = "none"
     if robot.time_offset:
@@ -206,7 +245,7 @@ def _robot(robot: Robot) -> dict[str, Any]:
     return data
 
 
-def _source(source: PoseSource | ImuSource) -> Any:
+def _source(source: PoseSource | ImuSource | FixSource) -> Any:
     keys = {name: list(v) if isinstance(v, tuple) else v for name, v in vars(source).items() if v is not None}
     return source.topic if len(keys) == 1 else keys
 

@@ -11,6 +11,8 @@ POSES = frozenset(
     for name in ("PoseStamped", "PoseWithCovarianceStamped", "TransformStamped", "Pose", "Pose2D")
 )
 TWISTS = frozenset(f"geometry_msgs/msg/{name}" for name in ("TwistStamped", "TwistWithCovarianceStamped", "Twist"))
+NAV_SAT_FIX = "sensor_msgs/msg/NavSatFix"
+FIXES = ("geometry_msgs/msg/PoseWithCovarianceStamped", "geometry_msgs/msg/PoseStamped", ODOMETRY, NAV_SAT_FIX)
 PX4_ODOMETRY = "px4_msgs/msg/VehicleOdometry"
 PX4_LOCAL_POSITION = "px4_msgs/msg/VehicleLocalPosition"
 

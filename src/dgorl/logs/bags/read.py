@@ -21,6 +21,7 @@ from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
+from dgorl.logs.bags.robot_fixes import RobotFixes
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
@@ -92,14 +93,24 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
     for topic, takers in measurement_callbacks(bag, bag_map, harvest).items():
         sender = robot_in_topic(topic, bag_map.robots)
         streams.append(Stream(topic, topic, sender, whole_messages(bag, topic), _all_of(takers)))
+    fixes = {n: RobotFixes(bag, bag_map, n, r.tree, account) for n, r in robots.items() if bag_map.robots[n].fix}
+    latched = [each.stream for each in fixes.values() if each.source.is_latched]
+    streams += [each.stream for each in fixes.values() if not each.source.is_latched]
     clocks = _clocks(bag, bag_map, streams, account)
-    _feed(bag, streams, clocks, account, options.watch)
+    for stream in latched:
+        clocks.add_latched(
+            stream.name, next((s.name for s in streams if s.is_odometry and s.robot == stream.robot), "")
+        )
+    _feed(bag, [*streams, *latched], clocks, account, options.watch)
     measurements: list[Any] = harvest.readings
     if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
         measurements = [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in measurements]
-    for robot in robots.values():
+    for name, robot in robots.items():
         has_jitter = any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams)
-        measurements += (*robot.odometry(has_jitter=has_jitter), *robot.yaw_rates())
+        odometry = list(robot.odometry(has_jitter=has_jitter))
+        measurements += (*odometry, *robot.yaw_rates())
+        if name in fixes:
+            measurements += fixes[name].fixes(odometry, Configuration(**load_members(options.config)))
     first = first_odometry(measurements)
     has_only_tags = bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
     if not first and not (has_only_tags and measurements):
@@ -215,6 +226,7 @@ def _unused_note(bag: Bag, topics: Sequence[str]) -> str:
     """Return a note that lists the unused topics. Range and IMU topics come first, because users expect their use."""
     reasons = {
         message_types.RANGE: " (obstacle sensor, or not in the map)",
+        message_types.NAV_SAT_FIX: " (GNSS is used only if a map names it as a robot's `fix`)",
         message_types.IMU: " (the odometry is already fused, another IMU is used, or not in the map)",
     }
     ordered = sorted(topics, key=lambda name: bag.topics[name].type not in reasons)

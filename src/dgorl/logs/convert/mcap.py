@@ -23,7 +23,7 @@ from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMess
 from dgorl.logs.convert.views import PeerSeries, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part
-from dgorl.measurements import ClockReading, known_at
+from dgorl.measurements import ClockReading, Fix, known_at
 from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7
 from dgorl.sensing.kinds import is_position, robots_of
 
@@ -32,7 +32,7 @@ FORMAT_VERSION = 5
 
 Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
 Version 3 added ``nlos_probability``, and version 4 tags and the other settings that release 0.4.0 lacks.
-Version 5 added the settings that release 0.7.0 lacks.
+Version 5 added fixes and the settings that release 0.7.0 lacks.
 """
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
@@ -87,7 +87,7 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch
 def _format_version(log: Log) -> int:
     """Return the oldest format version from 2 on that can hold a log, because more releases read it."""
     runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
-    if any(map(is_newer_than_0_7, (log.configuration, *runs))):
+    if any(map(is_newer_than_0_7, (log.configuration, *runs))) or any(isinstance(m, Fix) for m in log.measurements):
         return 5
     if any(map(is_newer_than_0_4, (log.configuration, *runs))) or any(map(is_position, log.measurements)):
         return 4

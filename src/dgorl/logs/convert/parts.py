@@ -100,7 +100,9 @@ def _without_member(log: Log, name: str) -> Log:
         raise LogError(log.path, None, f"this is the journal of {name}, so {name} cannot be dropped")
     log = _keep(log, lambda m: name not in robots_of(m))
     settings = {
-        key: others(value) if key in ("antennas", "beacons", "odometry") and isinstance(value, Mapping) else value
+        key: others(value)
+        if key in ("antennas", "beacons", "odometry", "gnss_antennas") and isinstance(value, Mapping)
+        else value
         for key, value in log.configuration.items()
     }
     return dataclasses.replace(

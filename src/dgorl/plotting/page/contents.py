@@ -11,7 +11,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation
+from dgorl.ellipse import major_sigma
+from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
@@ -189,7 +190,22 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
     ``rows`` selects the update to show at each time of the report.
     """
     view = team_view(records, ego, inf)
-    return {"note": view.note, "is_body_frame": view.is_body_frame, "pose": _columns(_take(view.ego_pose, rows))}
+    own = records.team_poses.get(ego, {})
+    in_world = np.array([site_pose(own.get(stamp)) or (np.nan,) * 4 for stamp in records.stamps.tolist()])
+    return {
+        "note": view.note,
+        "is_body_frame": view.is_body_frame,
+        "pose": _columns(_take(view.ego_pose, rows)),
+        "world_pose": _columns(_take(in_world, rows)) if np.isfinite(in_world).any() else None,
+    }
+
+
+def site_pose(own: TeamPose | None) -> tuple[float, ...] | None:
+    """Return a robot's x, y, heading and position standard deviation in the world frame, if it knows them."""
+    if own is None or own.frame != WORLD:
+        return None
+    (xx, xy), (_, yy) = own.covariance[:2, :2].tolist()
+    return *own.pose.tolist(), major_sigma(xx, xy, yy)
 
 
 def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str], int]) -> dict[str, Any]:

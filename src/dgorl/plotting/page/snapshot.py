@@ -32,6 +32,8 @@ class RobotView:
     details: Mapping[str, str] = field(default_factory=dict)
     losses: Mapping[str, float] = field(default_factory=dict)
     anchors: Mapping[str, Sequence[float]] | None = None
+    world_pose: Sequence[float] | None = None
+    """The robot's x, y and heading in the world frame, and the standard deviation of its position."""
 
 
 def snapshot(
@@ -43,10 +45,12 @@ def snapshot(
     *,
     stalled: Iterable[str] = (),
     silent_radios: Iterable[str] = (),
+    wrong_fixes: Iterable[str] = (),
 ) -> dict[str, Any]:
     """Return everything that the live page shows. ``summary`` is the line of text below the title."""
     incidents = [{"robot": name, "label": "stalled"} for name in stalled]
     incidents += [{"robot": name, "label": "radio fault"} for name in silent_radios]
+    incidents += [{"robot": name, "label": "fix fault"} for name in wrong_fixes]
     return {
         "title": sanitize(title),
         "summary": sanitize(summary),
@@ -67,6 +71,7 @@ def _encode_view(view: RobotView) -> dict[str, Any]:
         "is_body_frame": T_ego_world is None and view.anchors is None,
         "anchors": None if view.anchors is None else {name: list(at) for name, at in view.anchors.items()},
         "pose": column(np.zeros(3) if T_ego_world is None else inverse(T_ego_world)),
+        "world_pose": None if view.world_pose is None else column(np.array(view.world_pose)),
         "silence": silence,
         "details": sanitize(view.details),
         "losses": {sender: round(fraction, 3) for sender, fraction in view.losses.items()},

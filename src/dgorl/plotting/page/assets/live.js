@@ -83,6 +83,9 @@ class LivePage {
     this.list.draw(view.peers);
     this.fit(view);
     this.showDetails(snapshot.egos);
+    if (Object.values(snapshot.egos).some((each) => each.world_pose || each.anchors)) this.site ??= new SiteView(snapshot.colors);
+    $("site-section").classList.remove("late");
+    this.site?.draw(snapshot.egos, { incidents: snapshot.incidents, beacons: view.anchors });
   }
 
   /** Keep all robots in view. To avoid jitter, zoom only when a robot leaves the map or the team fills less than half of it. */
@@ -115,6 +118,7 @@ class LivePage {
     if (elapsed < SERVER_TIMEOUT_MS) return;
     $("summary").textContent = `No data for ${Math.round(elapsed / 1000)} s. Check that the dgorl command that serves this page is still running.`;
     $("map").classList.add("late");
+    $("site-section").classList.add("late");
   }
 }
 

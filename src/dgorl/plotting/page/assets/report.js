@@ -398,12 +398,10 @@ class Report {
     return row < 0 ? [0, 0, 0] : rowAt(pose, row);
   }
 
-  /** Redraw everything that depends on the displayed time. */
-  drawInstant() {
-    const { data, ego, index } = this;
-    const t = data.t[index];
-    const view = data.views[ego];
-    const peers = Object.fromEntries(Object.entries(data.pairs[ego]).map(([name, pair]) => {
+  /** Return a robot's estimates of its peers at the displayed time. */
+  peersOf(ego) {
+    const { data, index } = this;
+    return Object.fromEntries(Object.entries(data.pairs[ego]).map(([name, pair]) => {
       const [reason, advice] = data.messages[pair.message_changes.findLast(([row]) => row <= index)[1]];
       return [name, {
         pose: rowAt(pair.pose, index), ellipse: rowAt(pair.ellipse, index), heading_bound: pair.heading_bound[index],
@@ -411,6 +409,30 @@ class Report {
         status: Object.keys(data.statuses)[pair.status[index]], stalled: pair.stalled[index] === "1",
       }];
     }));
+  }
+
+  /** Draw the site, if any robot has ever had a pose in the world frame. */
+  drawSite(incidents) {
+    const { data, index } = this;
+    const paths = Object.entries(data.views).filter(([, view]) => view.world_pose).map(([name, view]) => [name, view.world_pose]);
+    if (!paths.length && !this.egos.includes("world")) return;
+    if (!this.site) {
+      this.site = new SiteView(data.colors);
+      this.site.include(paths.flatMap(([, columns]) => data.t.map((_, k) => rowAt(columns, k))));
+    }
+    const first = this.indexAt(data.t[index] - TRAIL_SECONDS);
+    const recent = (values) => values.slice(first, index + 1).map((value) => value ?? NaN);
+    const trails = paths.map(([name, [xs, ys]]) => ({ name, xs: recent(xs), ys: recent(ys) }));
+    const views = this.egos.map((ego) => [ego, { world_pose: rowAt(data.views[ego].world_pose ?? [], index), peers: this.peersOf(ego) }]);
+    this.site.draw(Object.fromEntries(views), { incidents, trails, beacons: this.beacons, obstacles: data.summary.obstacles });
+  }
+
+  /** Redraw everything that depends on the displayed time. */
+  drawInstant() {
+    const { data, ego, index } = this;
+    const t = data.t[index];
+    const view = data.views[ego];
+    const peers = this.peersOf(ego);
     const showsCandidates = Object.values(peers).some(({ candidates }) => candidates.length > 0);
     if (showsCandidates !== this.showsCandidates) { // Otherwise the user's own zoom stays.
       this.showsCandidates = showsCandidates;
@@ -423,6 +445,7 @@ class Report {
     const incidents = data.incidents.filter(({ left, right }) => left <= t && t <= right);
     this.map.draw({ ego, incidents, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: [...this.linksAt(t), ...this.tagLinksAt(t)] });
     this.list.draw(peers, this.peer);
+    this.drawSite(incidents);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
     $("now").textContent = this.dateAt(t).slice("YYYY-MM-DD ".length) || `${t.toFixed(1)} s`;

@@ -57,10 +57,13 @@ class FixRepeater:
     def release(self, stamp: float) -> None:
         """Stop repeating, because the robot was picked up or put down at ``stamp`` seconds."""
         self._released_at = stamp
-        self._fix = None
+        if self._fix is not None and self._fix.stamp <= stamp:
+            self._fix = None
 
     def follow(self, row: Movement) -> Fix | None:
         """Take the robot's next odometry, and return a repetition at its end if one is due."""
+        if self._rows and row.epoch != self._rows[-1].epoch:
+            self.release(row.start)
         self._rows.append(row)
         self._check_rest(row)
         if self._fix is None or ceil(row.end) <= ceil(self._fix.stamp) or not is_parked(row):

@@ -1,0 +1,98 @@
+"""Reads fixes from the ROS messages of a bag or a live robot."""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import atan2, pi
+from typing import Any
+
+import numpy as np
+
+from dgorl.errors import MeasurementError
+from dgorl.logs.bags.antennas import antenna_in, frame_of
+from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.message_types import FIXES, NAV_SAT_FIX
+from dgorl.logs.bags.relative import ROS
+from dgorl.logs.bags.transforms import TransformTree, rotations_of
+from dgorl.measurements import SMALLEST_SIGMA, Fix
+from dgorl.se2 import Array
+from dgorl.sensing.fixes import NO_SOLUTION, NO_UNCERTAINTY, invalid_fix
+
+LEAST_VARIANCE = SMALLEST_SIGMA**2
+"""A smaller variance is a rounded zero, as from a particle filter whose particles all coincide."""
+
+
+class FixReader:
+    """Converts the messages of the topic that a topic map names as a robot's ``fix``.
+
+    With ``is_gnss``, its fixes still need :func:`~dgorl.sensing.fixes.project_gnss`. ``skipped`` counts the unusable
+    messages by reason. Raises LogError for another message type.
+    """
+
+    def __init__(self, bag_map: BagMap, robot: str, kind: str, tree: TransformTree, skipped: Counter[str]) -> None:
+        source = bag_map.robots[robot].fix
+        assert source is not None
+        if kind not in FIXES:
+            what = f"{source.topic} is a {kind}; name a topic with one of the types {', '.join(FIXES)}"
+            raise bag_map.error(f"robots.{robot}.fix", what)
+        self.source = source
+        self.is_gnss = kind == NAV_SAT_FIX
+        self._robot = robot
+        self._tree = tree
+        self._skipped = skipped
+
+    def read(self, message: Any, stamp: float) -> Fix | None:
+        """Return the fix in a message that was measured at ``stamp`` seconds, or None."""
+        try:
+            return self._read_gnss(message, stamp) if self.is_gnss else self._read_pose(message, stamp)
+        except MeasurementError as error:
+            remedy = "; `sigma` in the topic map replaces it" if str(error) == NO_UNCERTAINTY else ""
+            self._skipped[f"{error} on {self.source.topic}{remedy}"] += 1
+            return None
+
+    def _read_gnss(self, message: Any, stamp: float) -> Fix:
+        if message.status.status < 0:
+            raise MeasurementError(NO_SOLUTION)
+        covariance = None
+        if self.source.sigma is None and (message.position_covariance_type or any(message.position_covariance)):
+            covariance = tuple(float(message.position_covariance[k]) for k in (0, 1, 4))
+        position = float(message.latitude), float(message.longitude)
+        self._check(position, covariance[::2] if covariance else ())
+        antenna = antenna_in(self._tree, frame_of(message)) or (0.0, 0.0, 0.0)
+        return Fix(self._robot, stamp, *position, sigma=self.source.sigma, covariance=covariance, antenna=antenna[:2])
+
+    def _read_pose(self, message: Any, stamp: float) -> Fix:
+        source = self.source
+        pose = getattr(message.pose, "pose", message.pose)
+        position = float(pose.position.x), float(pose.position.y)
+        child = getattr(message, "child_frame_id", "").lstrip("/")
+        mounting = self._tree.mounting_of(child) if child else None
+        T_base_child = np.eye(4) if mounting is None else mounting
+        antenna = float(T_base_child[0, 3]), float(T_base_child[1, 3])
+        theta = None if source.heading is False else _heading(pose.orientation, T_base_child)
+        xx, xy, xt, yy, yt, tt = (float(getattr(message.pose, "covariance", np.zeros(36))[k]) for k in ROS)
+        if source.heading_sigma is not None:
+            xt = yt = 0.0
+            tt = source.heading_sigma**2
+        # Sources of positions mark the heading as unknown with a variance that is zero or huge.
+        if xx >= LEAST_VARIANCE and not LEAST_VARIANCE <= tt < pi**2:
+            theta = None
+        if source.sigma is not None or pose is message.pose:
+            self._check(position, ())
+            return Fix(self._robot, stamp, *position, theta, source.sigma, source.heading_sigma, antenna=antenna)
+        self._check(position, (xx, yy))
+        covariance = (xx, xy, yy) if theta is None else (xx, xy, xt, yy, yt, tt)
+        return Fix(self._robot, stamp, *position, theta, covariance=covariance, antenna=antenna)
+
+    def _check(self, position: tuple[float, float], variances: tuple[float, ...]) -> None:
+        rounded = [0.0 if value < LEAST_VARIANCE else value for value in variances]
+        if reason := invalid_fix(position, rounded, is_gnss=self.is_gnss):
+            raise MeasurementError(reason)
+
+
+def _heading(q: Any, T_base_child: Array) -> float | None:
+    """Return the yaw of the base in radians, or None if the child frame's quaternion is null or NaN."""
+    if not 1e-6 < abs(q.x) + abs(q.y) + abs(q.z) + abs(q.w) < 1e6:
+        return None
+    rotation = rotations_of(np.array([[q.x, q.y, q.z, q.w]]))[0] @ T_base_child[:3, :3].T
+    return atan2(rotation[1, 0], rotation[0, 0])

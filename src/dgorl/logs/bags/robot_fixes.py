@@ -1,0 +1,62 @@
+"""Collects one robot's fixes from a bag."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from dgorl.configuration import Configuration
+from dgorl.errors import MeasurementError
+from dgorl.logs.bags.bag import Bag
+from dgorl.logs.bags.fix_messages import FixReader
+from dgorl.logs.bags.harvest import require_topic
+from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.robot_motion import Account, Stream, whole_messages
+from dgorl.logs.bags.stamps import seconds
+from dgorl.logs.bags.transforms import TransformTree
+from dgorl.measurements import Fix, Movement, known_at
+from dgorl.sensing.fixes import project_gnss
+from dgorl.sensing.held_fix import STARTUP_S, FixRepeater
+
+
+class RobotFixes:
+    """Receives the messages of a robot's ``fix`` through ``stream``. Raises LogError if that does not fit the bag."""
+
+    def __init__(self, bag: Bag, bag_map: BagMap, name: str, tree: TransformTree, account: Account) -> None:
+        source = bag_map.robots[name].fix
+        assert source is not None
+        self._key = f"robots.{name}.fix"
+        require_topic(bag, bag_map, self._key, source.topic)
+        self.source = source
+        self.stream = Stream(f"{source.topic} (fix)", source.topic, name, whole_messages(bag, source.topic), self._take)
+        self._map = bag_map
+        self._skipped = account.skipped
+        self._time_offset = bag_map.robots[name].time_offset
+        self._reader = FixReader(bag_map, name, bag.topics[source.topic].type, tree, account.skipped)
+        self._fixes: list[Fix] = []
+
+    def fixes(self, odometry: Sequence[Movement], configuration: Configuration) -> list[Fix]:
+        """Return the fixes in the world frame, with the repetitions of held ones. Raises LogError."""
+        fixes = [fix for fix in self._fixes if odometry and fix.stamp >= odometry[0].start - STARTUP_S]
+        if early := len(self._fixes) - len(fixes):
+            self._skipped[f"fix from before the odometry on {self.source.topic}"] += early
+        if self._reader.is_gnss:
+            try:
+                fixes = [project_gnss(fix, configuration) for fix in fixes]
+            except MeasurementError as error:
+                raise self._map.error(self._key, f"{error}; a bag takes that setting from --config") from error
+        return [*fixes, *_repeat(fixes, odometry)] if self.source.is_held else fixes
+
+    def _take(self, message: Any, stamp: int) -> None:
+        if fix := self._reader.read(message, seconds(stamp) + self._time_offset):
+            self._fixes.append(fix)
+
+
+def _repeat(fixes: Sequence[Fix], odometry: Sequence[Movement]) -> Iterator[Fix]:
+    repeater = FixRepeater()
+    rows: list[Fix | Movement] = [*fixes, *odometry]
+    for m in sorted(rows, key=known_at):
+        if isinstance(m, Fix):
+            repeater.hold(m)
+        elif repeated := repeater.follow(m):
+            yield repeated

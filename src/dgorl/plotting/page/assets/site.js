@@ -1,0 +1,63 @@
+// The view of the site shows all robots and tags in the world frame, with their coordinates.
+
+const SIGMAS_95 = 2.448; // The radius of a planar Gaussian's 95 % circle, in standard deviations.
+
+/**
+ * Return name -> member, given ego -> {world_pose, peers, silence}. A world pose is [x, y, heading, sigma].
+ * A robot's own estimate comes first. Any other member is placed by the nearest robot that has located it.
+ */
+function siteMembers(views) {
+  const members = new Map();
+  const offer = (name, member) => {
+    if (!members.has(name) || member.rank < members.get(name).rank) members.set(name, { candidates: [], ...member });
+  };
+  const unknown = { rank: Infinity, pose: null };
+  for (const [ego, { world_pose, peers, silence, anchors }] of Object.entries(views)) {
+    const isWorld = ego === "world" || Boolean(anchors); // Its peers are in the world frame already.
+    const pose = silence ? null : isWorld ? [0, 0, 0] : world_pose;
+    if (!isWorld && hasPosition(pose)) {
+      const radius = SIGMAS_95 * pose[3];
+      offer(ego, { rank: -1, pose, ellipse: [radius, radius, 0], status: "tracked", has_heading: true, source: "itself" });
+    } else if (!isWorld) offer(ego, unknown);
+    for (const [name, peer] of Object.entries(peers)) {
+      if (!hasPosition(pose) || !isLocated(peer.status)) offer(name, unknown);
+      else offer(name, { ...peer, rank: Math.hypot(peer.pose[0], peer.pose[1]), pose: compose(pose, peer.pose), ellipse: isWorld ? peer.ellipse : null, source: ego });
+    }
+  }
+  return new Map([...members].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })));
+}
+
+class SiteView {
+  constructor(colors) {
+    $("site-section").hidden = false;
+    this.map = new TeamMap($("site-map"), colors, () => {});
+    this.bounds = [[Infinity, Infinity], [-Infinity, -Infinity]];
+  }
+
+  /** Zoom out as far as is needed to show these positions too. */
+  include(points) {
+    const [low, high] = this.bounds;
+    const outside = points.filter(hasPosition).filter(([x, y]) => x < low[0] || y < low[1] || x > high[0] || y > high[1]);
+    for (const point of outside) {
+      for (const axis of [0, 1]) {
+        low[axis] = Math.min(low[axis], point[axis] - 1);
+        high[axis] = Math.max(high[axis], point[axis] + 1);
+      }
+    }
+    if (outside.length) this.map.fit(this.bounds);
+  }
+
+  /** `scene` holds further fields of the map's scene, such as its incidents. */
+  draw(views, scene) {
+    const members = siteMembers(views);
+    this.include([...members.values()].map(({ pose }) => pose));
+    this.map.draw({ ego: "world", pose: [0, 0, 0], peers: Object.fromEntries(members), trails: [], links: [], ...scene });
+    const cells = ({ pose, has_heading, ellipse, source }) => {
+      const heading = has_heading ? (Math.atan2(Math.sin(pose[2]), Math.cos(pose[2])) * 180) / Math.PI : null;
+      return [fixed(pose?.[0], 2), fixed(pose?.[1], 2), fixed(heading, 0, "°"), fixed(ellipse?.[0], 2), source ?? "–"];
+    };
+    $("site").replaceChildren(
+      element("tr", {}, ...["", "x [m]", "y [m]", "heading", "95 % [m]", "from"].map((text) => element("th", {}, text))),
+      ...[...members].map(([name, member]) => element("tr", {}, element("th", {}, name), ...cells(member).map((text) => element("td", {}, text)))));
+  }
+}

@@ -1,0 +1,145 @@
+"""Log folders, MCAP files, recordings and bags hold fixes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import nan, pi
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from dgorl import Configuration, Fix, Localizer, Log, Scenario, record, simulate
+from dgorl.errors import LogError
+from dgorl.logs import formats
+from dgorl.logs.bags.map_file import read_map
+from dgorl.logs.bags.mapping import map_text
+from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.convert.targets import target_of, write
+from dgorl.logs.log import in_order
+from dgorl.logs.writer import write_folder
+from dgorl.sensing.corrections import Corrector
+from tests.support.bags import team
+
+SCENARIO = Scenario(robots=2, steps=40, area=10, sensors=("range",))
+FORMS = [
+    Fix("r1", 1.0, 2.0, 3.0),
+    Fix("r1", 2.0, 2.5, 3.0, 7.5, 0.2, 0.1),
+    Fix("r2", 3.0, 2.0, 3.0, covariance=(1.0, 0.1, 2.0), antenna=(0.3, 0.1)),
+    Fix("r2", 4.0, 2.5, 3.0, 0.0, covariance=(1.0, 0.1, 0.0, 2.0, 0.01, 0.1)),
+]
+AMCL = "geometry_msgs/msg/PoseWithCovarianceStamped"
+COVARIANCE = {"pose.covariance": np.diag([0.04, 0.09, 0, 0, 0, 0.01]).ravel()}
+
+
+def fixes_in(log: Log) -> list[Fix]:
+    return [m for m in log.measurements if isinstance(m, Fix)]
+
+
+def read_table(folder: Path, text: str, name: str = "fixes.csv", **settings: object) -> Log:
+    write_folder(replace(simulate(SCENARIO), configuration=settings), folder)
+    (folder / name).write_text(text)
+    return formats.read(folder)
+
+
+def topic_map(fix: str) -> str:
+    return f"robots: {{ugv1: {{odometry: /ugv1/odom, fix: {fix}}}}}"
+
+
+@pytest.mark.parametrize("name", ["folder", "file.mcap"])
+def test_every_form_survives_a_conversion(tmp_path: Path, name: str) -> None:
+    log = simulate(SCENARIO)
+    log = replace(log, measurements=in_order([*log.measurements, *FORMS]))
+    write(log, tmp_path / name, target_of(tmp_path / name))
+    assert fixes_in(formats.read(tmp_path / name)) == FORMS
+
+
+def test_a_recording_holds_fixes_in_the_new_version(tmp_path: Path) -> None:
+    localizer = Localizer("r1")
+    with record(localizer, tmp_path / "log"):
+        for m in (*simulate(SCENARIO).measurements, *FORMS):
+            localizer.add(m)
+    assert fixes_in(formats.read(tmp_path / "log")) == FORMS
+    assert "version: 3" in (tmp_path / "log/team.yaml").read_text()
+
+
+def test_simulated_fixes_change_no_other_measurement() -> None:
+    log = simulate(replace(SCENARIO, fixes=("docks", "lost", "gnss")))
+    assert {fix.sigma for fix in fixes_in(log)} == {0.05, 0.08, 1.5}
+    assert tuple(m for m in log.measurements if not isinstance(m, Fix)) == simulate(SCENARIO).measurements
+
+
+def test_a_correction_shifts_the_time_of_fixes() -> None:
+    corrector = Corrector(Configuration(corrections=[{"sensors": ["fix"], "robot": "r2", "time_offset": 0.5}]))
+    assert [fix.stamp for fix in corrector.apply_all(FORMS)] == [1, 2, 3.5, 4.5]
+
+
+def test_rows_without_a_measurement_are_counted(tmp_path: Path) -> None:
+    text = "t,robot,lat,lon,sigma,heading\n1,r1,48.001,11,,90\n2,r1,0,0,1,0\n3,r1,nan,nan,1,0\n4,r1,48,11,0,0\n"
+    log = read_table(tmp_path, text, origin=[48, 11])
+    (fix,) = fixes_in(log)
+    assert (fix.x, fix.y, fix.theta, fix.sigma) == pytest.approx((0, 111.19, None, 2.5), abs=0.01)
+    assert sum(count for reason, count in log.skipped.items() if "fix" in reason) == 3
+
+
+@pytest.mark.parametrize(
+    ("text", "remedy"), [("t,robot,lat,lon\n1,r1,48,11\n", "origin"), ("t,robot,x,y,yaw\n1,r1,1,1,90\n", "theta_deg")]
+)
+def test_an_unclear_row_is_refused_with_a_remedy(tmp_path: Path, text: str, remedy: str) -> None:
+    with pytest.raises(LogError, match=rf"fixes.csv:2.*{remedy}"):
+        read_table(tmp_path, text)
+
+
+def test_degrees_in_place_of_meters_are_left_out(tmp_path: Path) -> None:
+    log = read_table(tmp_path, "t,robot,x,y\n" + "".join(f"{t},r1,{48 + 5e-6 * t},11\n" for t in range(20)))
+    assert not fixes_in(log)
+    assert "degrees" in log.faults[0].what
+
+
+@pytest.mark.parametrize("name", ["gps.csv", "groundtruth_fixes.csv"])
+def test_no_other_table_becomes_fixes(tmp_path: Path, name: str) -> None:
+    assert not fixes_in(read_table(tmp_path, "t,robot,x,y,theta\n1,r1,1,1,0\n", name))
+
+
+@pytest.mark.parametrize("kind", [AMCL, "nav_msgs/msg/Odometry", "geometry_msgs/msg/PoseStamped"])
+def test_a_named_pose_topic_gives_fixes(tmp_path: Path, kind: str) -> None:
+    is_plain = kind.endswith("/PoseStamped")
+    values = team.spatial((1, 2, pi / 2), names="pose") if is_plain else team.spatial((1, 2, pi / 2)) | COVARIANCE
+    (fix,) = fixes_in(team.read(tmp_path, [*team.odometry(), team.record("/at", kind, 3, values)], topic_map("/at")))
+    assert (fix.x, fix.y, fix.theta) == pytest.approx((1, 2, pi / 2))
+    assert fix.covariance == (None if is_plain else (0.04, 0, 0, 0.09, 0, 0.01))
+    assert "version: 4" in map_text(read_map(tmp_path / "map.yaml"))
+
+
+def test_amcl_is_never_guessed_and_is_repeated_at_rest(tmp_path: Path) -> None:
+    pose = team.record("/ugv1/amcl_pose", AMCL, 0, team.spatial((1, 2, 0)) | COVARIANCE)
+    assert not fixes_in(team.read(tmp_path, [*team.odometry(), *team.ranges(), pose]))
+    assert len(fixes_in(team.read(tmp_path, [*team.odometry(), pose], topic_map(pose.topic)))) == 1
+    parked = team.odometry(values=lambda _: team.spatial((0, 0, 0)))
+    assert len(fixes_in(team.read(tmp_path, [*parked, pose], topic_map(pose.topic)))) > 1
+
+
+def test_an_old_latched_pose_does_not_pass_for_a_new_one(tmp_path: Path) -> None:
+    values = team.spatial((1, 2, 0)) | COVARIANCE | {"header.stamp": team.stamp(0) - 100 * 10**9}
+    pose = team.record("/amcl_pose", AMCL, 0, values)
+    assert not fixes_in(team.read(tmp_path, [*team.odometry(), pose], topic_map(pose.topic)))
+
+
+def test_a_zero_covariance_needs_a_sigma(tmp_path: Path) -> None:
+    messages = [*team.odometry(), team.record("/at", AMCL, 3, team.spatial((1, 2, 0)))]
+    assert "covariance is zero" in str(team.read(tmp_path, messages, topic_map("/at")).skipped)
+    assert fixes_in(team.read(tmp_path, messages, topic_map("{topic: /at, sigma: 0.3}")))[0].sigma == 0.3
+
+
+def test_gnss_needs_an_origin_and_takes_its_antenna_from_tf(tmp_path: Path) -> None:
+    good = {"latitude": 48.001, "longitude": 11.0, "header.frame_id": "gps"}
+    rows = [good, good | {"status.status": -1}, good | {"latitude": nan}]
+    messages = [team.record("/fix", "sensor_msgs/msg/NavSatFix", k, row) for k, row in enumerate(rows)]
+    messages.append(team.transform("/tf_static", 0, "base_link", "gps", team.spatial((0.4, 0, 0), names="transform")))
+    with pytest.raises(LogError, match="origin"):
+        team.read(tmp_path, [*team.odometry(), *messages], topic_map("/fix"))
+    (tmp_path / "site.yaml").write_text("origin: [48, 11]")
+    log = formats.read(tmp_path / "bag0", bag=BagOptions(map=tmp_path / "map.yaml", config=tmp_path / "site.yaml"))
+    (fix,) = fixes_in(log)
+    assert (fix.y, *fix.antenna) == pytest.approx((111.19, 0.4, 0), abs=0.01)
+    assert log.skipped["fix without a GNSS solution on /fix"] == 2
