@@ -68,6 +68,7 @@ nav:
       - tutorials/follow-a-person.md
       - tutorials/tags-among-anchors.md
       - tutorials/ros2-robot.md
+      - tutorials/one-robot-has-a-map.md
       - tutorials/raspberry-pi-team.md
   - How-to guides:
       - how-to/python.md
@@ -84,6 +85,7 @@ nav:
       - reference/configuration.md
       - reference/log-formats.md
       - reference/ros-bags.md
+      - reference/fixes.md
       - reference/outputs.md
       - reference/trust.md
       - reference/statuses.md
