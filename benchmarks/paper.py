@@ -73,6 +73,7 @@ def _error_and_bound(records: Records, limit: Bound, initial: str) -> Array:
 
 def _claims(runs: Mapping[str, Sequence[Records]]) -> str:
     absolute = [(errors.sum(), errors.size) for errors in map(_absolute_errors, runs["dgorl"])]
+    reckoned = [(errors.sum(), errors.size) for errors in map(_absolute_errors, runs["dead-reckoning"])]
     rows = [
         ("Mean absolute position error (m)", "4.2", _with_interval(absolute, ratio)),
         (
@@ -80,6 +81,7 @@ def _claims(runs: Mapping[str, Sequence[Records]]) -> str:
             "8",
             _with_interval(absolute, lambda s: 100 * ratio(s) / KNOWN.area),
         ),
+        ("Mean absolute position error of `dead-reckoning` (m)", "–", _with_interval(reckoned, ratio)),
     ]
     for name, claimed in (("trn", "23"), ("split-ci", "–")):
         sums = [(_total(ours), _total(theirs)) for ours, theirs in zip(runs["dgorl"], runs[name], strict=True)]

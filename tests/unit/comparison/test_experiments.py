@@ -275,6 +275,13 @@ def test_claims_are_computed_from_the_rows(errors: Columns, outcomes: list[Outco
     assert answers.absolute(errors)[1].value == pytest.approx(100 * mean.value / 20)
 
 
+def test_the_papers_figure_is_judged_apart_from_the_projects_target() -> None:
+    row = Claim("c", "23 %", 16.0, "%", asked="≥ 12 %", met=True, reproduced=False)
+    page = markdown([row], dict.fromkeys(("trials", "steps", "seed", "command", "first", "machine", "longer"), 1))
+    assert "reaches the paper's figure in 0 of 1 comparisons" in page
+    assert "1 of 1 targets are met" in page
+
+
 def test_a_missed_target_is_reported() -> None:
     interval = {"value": 1.2, "low": 1.0, "high": 1.3}
     assert kept_limit(interval, "≤ 1.05", lambda x: x <= 1.05) == {

@@ -30,7 +30,7 @@ from dgorl.comparison.experiment import answers
 from dgorl.comparison.experiment.claims import FIRST, Claim
 from dgorl.comparison.experiment.experiments import LONGER, Paper, combine, compute
 from dgorl.comparison.experiment.measured import CpuMeasurements
-from dgorl.comparison.experiment.report import cells, write_claims
+from dgorl.comparison.experiment.report import PAPER_HEAD, cells, judge_paper, paper_rows, write_claims
 from dgorl.comparison.experiment.results import FinishedTrials, parquet
 from dgorl.comparison.experiment.rounds import measure_all
 from dgorl.comparison.experiment.trials import Outcome, Trial
@@ -40,7 +40,7 @@ from dgorl.io.output_files import output_folder
 from dgorl.io.size_limits import Limit
 from dgorl.io.text import json_line
 
-COLUMNS = (0, 1, 2, 3, 6, 7)
+COLUMNS = (0, 2, 3, 6, 7)
 """The columns of the claims table that are shown in a terminal."""
 CONVERGENCE_TRIALS = 2
 """The largest number of trials that measure the convergence of distributed optimization."""
@@ -199,11 +199,18 @@ def _setting(options: Options) -> dict[str, Any]:
 
 
 def _show(claims: Sequence[Claim], console: Console) -> None:
-    """Print a short version of the claims table."""
+    """Print the paper's claims, and then this project's own targets."""
+    _show_table(PAPER_HEAD, paper_rows(claims), console)
+    print_line(console, judge_paper(claims))
+    own = (cells(claim) for claim in claims if claim.asked or claim.paper == "–")
+    head = "this project's measure", "measured", "interval", "target", "met"
+    _show_table(head, [[row[k] for k in COLUMNS] for row in own], console)
+
+
+def _show_table(head: Sequence[str], rows: Sequence[Sequence[str]], console: Console) -> None:
     table = Table(box=box.SIMPLE_HEAD, padding=(0, 1, 0, 0))
-    for name in ("claim", "paper", "measured", "interval", "target", "met"):
+    for name in head:
         table.add_column(name, overflow="fold")
-    for claim in claims:
-        row = cells(claim)
-        table.add_row(*(Text(row[k].replace("*", "")) for k in COLUMNS))
+    for row in rows:
+        table.add_row(*(Text(cell.replace("*", "")) for cell in row))
     console.print(table)

@@ -72,6 +72,7 @@ def accuracy(errors: Columns) -> list[Claim]:
     return claims
 
 
+PAPERS_IMPROVEMENT = 23.0
 IMPROVEMENTS = {
     "split-ci": ("split covariance intersection, same inputs", "23 % (its CI/TRN baseline)"),
     "trn": ("TRN with split CI, which also uses a terrain map", "23 %"),
@@ -106,6 +107,8 @@ def comparison(errors: Columns) -> list[Claim]:
             limit |= {"note": "the baseline is better" + _baseline_advantage(estimator)} if wins else {}
             under = None if estimate["value"] is None else 1 - estimate["value"] / 100
             paper = paper if initial == "known" else "–"
+            if paper != "–" and estimate["value"] is not None:
+                limit["reproduced"] = estimate["value"] >= PAPERS_IMPROVEMENT
             claims.append(Claim(name, paper, unit="%", ratio=under, against=estimator, **estimate, **limit))
         for estimator, what in OPTIMIZERS.items():
             theirs = TrialRows(errors, initial, estimator)
@@ -177,7 +180,18 @@ def absolute(errors: Columns) -> list[Claim]:
               **relative_to_paper(of_distance, 8), **of_distance),
         Claim("absolute error, mean, each run SE(2)-aligned once", "–", unit="m", **aligned),
         Claim("absolute error, mean, at the last step", "–", unit="m", **last),
+        *_absolute_of_dead_reckoning(errors),
     ]  # fmt: skip
+
+
+def _absolute_of_dead_reckoning(errors: Columns) -> list[Claim]:
+    """Return the error that odometry alone gives, which shows how much of the gain is due to the scenario."""
+    rows = TrialRows(errors, "known", "dead-reckoning")
+    if not len(rows):
+        return []
+    every = np.ones(len(rows), dtype=bool)
+    mean = figure(rows.sums(np.sqrt(rows["absolute_square"]), np.ones(len(rows)), where=every), ratio)
+    return [Claim("absolute error of dead reckoning, mean, known initial poses", "–", unit="m", **mean)]
 
 
 def consistency(errors: Columns) -> list[Claim]:
@@ -272,7 +286,8 @@ def _solver(rows: Sequence[Mapping[str, Any]]) -> list[Claim]:
                   "quartiles of the graphs", row["graphs"], row["optimise_ms"] / 10.2 if ours else row["ratio"],
                   "the paper's figure" if ours else "DGORL",
                   note=f"mean {row['mean_ms']:.2f} ± {row['std_ms']:.2f} ms; building the graph {row['build_ms']:.2f}"
-                       f"{marginals} ms in addition")
+                       f"{marginals} ms in addition",
+                  reproduced=bool(row["optimise_ms"] <= 10.2) if ours else None)
         )  # fmt: skip
     return claims
 

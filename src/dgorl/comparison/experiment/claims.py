@@ -42,6 +42,8 @@ class Claim:
     met: bool | None = None
     note: str = ""
     command: str = ""
+    reproduced: bool | None = None
+    """Whether the value is at least as good as the paper's figure, or None if the paper gives no number."""
 
 
 class TrialRows:
@@ -87,9 +89,10 @@ def figure(sums: Array, statistic: Statistic, scale: float = 1.0) -> dict[str, A
 def relative_to_paper(estimate: dict[str, Any], papers: float) -> dict[str, Any]:
     """Compare a measured ``estimate["value"]`` with the figure that the paper reports, ``papers``.
 
-    Returns keyword arguments for a Claim: the ratio of the two, and a label that says what it is relative to.
+    Returns keyword arguments for a Claim: the ratio of the two, its label, and whether it is at most 1.
     """
-    return {"ratio": None if estimate["value"] is None else estimate["value"] / papers, "against": "the paper's figure"}
+    share = None if estimate["value"] is None else estimate["value"] / papers
+    return {"ratio": share, "against": "the paper's figure", "reproduced": None if share is None else bool(share <= 1)}
 
 
 def compare(claim: dict[str, Any], limit: str, is_met: Callable[[float], bool]) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -12,6 +12,7 @@ from dgorl.comparison.experiment.claims import Claim
 from dgorl.comparison.experiment.results import write_text
 
 HEAD = ("claim", "paper", "measured", "interval", "trials", "ratio", "target", "met", "note", "command")
+PAPER_HEAD = (*HEAD[:4], "reproduced")
 INTRODUCTION = """\
 # The paper's claims, measured
 
@@ -37,14 +38,30 @@ def write_claims(claims: Sequence[Claim], setting: Mapping[str, Any], folder: Pa
 
 def markdown(claims: Sequence[Claim], setting: Mapping[str, Any]) -> str:
     """Return the text of claims.md."""
-    rows = [HEAD, ("---",) * len(HEAD), *(cells(claim) for claim in claims)]
-    table = "\n".join("| " + " | ".join(row) + " |" for row in rows)
     judged = [claim for claim in claims if claim.met is not None]
     missed = [claim.claim for claim in judged if not claim.met]
     verdict = f"{len(judged) - len(missed)} of {len(judged)} targets are met."
     if missed:
         verdict += "\nNot met:\n\n" + "\n".join(f"- {name}" for name in missed)
-    return "\n".join([INTRODUCTION.format(**setting), table, "", verdict, ""])
+    of_paper = "## The paper's claims", _table(PAPER_HEAD, paper_rows(claims)), judge_paper(claims)
+    of_project = "## This project's targets, and all measurements", _table(HEAD, map(cells, claims)), verdict
+    return "\n\n".join([INTRODUCTION.format(**setting).rstrip(), *of_paper, *of_project]) + "\n"
+
+
+def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    return "\n".join("| " + " | ".join(row) + " |" for row in (head, ("---",) * len(head), *rows))
+
+
+def paper_rows(claims: Sequence[Claim]) -> list[tuple[str, ...]]:
+    """Return the cells of ``PAPER_HEAD`` for each figure that the paper reports."""
+    words = {None: "–", True: "yes", False: "**no**"}
+    return [(*cells(claim)[:4], words[claim.reproduced]) for claim in claims if claim.paper != "–"]
+
+
+def judge_paper(claims: Sequence[Claim]) -> str:
+    """Return the sentence that counts the comparisons in which DGORL reaches the paper's figure."""
+    verdicts = [claim.reproduced for claim in claims if claim.reproduced is not None]
+    return f"DGORL reaches the paper's figure in {sum(verdicts)} of {len(verdicts)} comparisons."
 
 
 def cells(claim: Claim) -> tuple[str, ...]:

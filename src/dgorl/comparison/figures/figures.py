@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from dgorl.comparison.experiment.claims import Claim
-from dgorl.comparison.experiment.report import HEAD, cells
+from dgorl.comparison.experiment.report import HEAD, cells, judge_paper
 from dgorl.comparison.experiment.rounds import Curve, Setting
 from dgorl.comparison.experiment.trials import Outcome
 from dgorl.comparison.figures.paper import saved_figure, write_paper_figures
@@ -76,7 +76,7 @@ def trial_summary(trial: Records, configuration: Configuration, claims: Sequence
         "initial": "known",
         "measurements": ["rssi"],
         **summarize(trial),
-        "claims": {"rows": rows, "setting": words},
+        "claims": {"rows": rows, "setting": f"{words} {judge_paper(claims)} The targets are this project's own."},
         "configuration": as_dict(configuration),
         "versions": output.versions(),
     }
