@@ -18,8 +18,10 @@ from pathlib import Path
 import dgorl
 from benchmarks import (
     active,
+    day,
     every_update,
     faults,
+    fixes,
     live,
     paper,
     population,
@@ -52,6 +54,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "faults": faults.measure,
     "stalls": stalls.measure,
     "shifts": shifts.measure,
+    "fixes": fixes.measure,
+    "day": day.measure,
     "tags": tags.measure,
     "active": active.measure,
     "speed": speed.measure,
@@ -61,10 +65,10 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-IN_MANUAL = {"real", "stalls", "shifts", "speed", "prediction"}
+IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "speed", "prediction"}
 """The sections of ``PAGE``. The others are on ``FURTHER_PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
-TIMED = {"smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
+TIMED = {"day", "smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
 """The sections whose figures depend on the machine."""
 
 

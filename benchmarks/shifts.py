@@ -87,7 +87,7 @@ def score_shifts(row: Row, seeds: range, seconds: float) -> list[str]:
     near, restarted, squared, covered = [], [], [], []
     for seed in seeds:
         scenario = draw_shift(row.site, seed, seconds)
-        off = off_times(scenario)
+        off = {name: span for name, (span,) in off_times(scenario).items()}
         pairs = run(simulate(scenario), "unknown", **{"period": PERIOD_S, **row.settings}).between_robots()
         is_misled = np.any([is_wrong(pair) & ~_is_during(pair, off, [pair.ego]) for pair in pairs], axis=0)
         misled_s += seconds * is_misled.mean()

@@ -78,9 +78,9 @@ def _span(m: Measurement) -> tuple[float, float]:
     return (m.start, m.end) if isinstance(m, Movement) else (m.stamp, m.stamp)
 
 
-def _are_on(off: Mapping[str, tuple[float, float]], robots: tuple[str, ...], start: float, end: float) -> bool:
+def _are_on(off: Mapping[str, list[tuple[float, float]]], robots: tuple[str, ...], start: float, end: float) -> bool:
     """Return whether none of the robots is switched off between two times in seconds."""
-    return all(end <= off[name][0] or off[name][1] <= start for name in robots if name in off)
+    return all(end <= since or until <= start for name in robots for since, until in off.get(name, ()))
 
 
 def _beacon_measurements(scenario: Scenario, beacon: str, team: Trajectories, stamps: Array) -> Iterator[Measurement]:

@@ -45,6 +45,7 @@ _PREREQUISITES = {
     "rack_excess": "racks",
     "rack_reach": "racks",
     "switched_off": "break_time",
+    "breaks": "break_time",
     "range_slow_distance": "range_slow_sigma",
     "walking_speed": "people",
     "range_slow_time": "range_slow_sigma",
@@ -206,6 +207,8 @@ class Scenario:
     """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's excess."""
     fixes: tuple[Literal["docks", "map", "lost", "gnss"], ...] = ()
     """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS."""
+    breaks: int = 1
+    """Number of breaks in a shift. They are evenly spaced, and each lasts `break_time`."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -297,7 +300,8 @@ class Scenario:
         if self.break_time:
             if self.route != "shift":
                 raise ConfigurationError("break_time has no effect outside a shift. Set route to shift.")
-            working = self.duration - self.parked
+            _require(1 <= self.breaks <= self.steps, "breaks", "from 1 to the number of steps", self.breaks)
+            working = (self.duration - self.parked) / self.breaks
             expected = f"longer than wheel_lag and shorter than the shift of {working:g} s"
             _require(self.wheel_lag < self.break_time < working, "break_time", expected, self.break_time)
 

@@ -38,26 +38,29 @@ def shift_poses(scenario: Scenario, name: str, times: Array) -> Array:
     return follow((x, y, heading), _work(scenario, random, (column, row), heading), times)
 
 
-def off_times(scenario: Scenario) -> dict[str, tuple[float, float]]:
+def off_times(scenario: Scenario) -> dict[str, list[tuple[float, float]]]:
     """Return when robots are switched off and on again, in seconds of the log. Those that stay on are left out."""
-    begin = _break_begin(scenario) + ceil(scenario.parked / scenario.period) * scenario.period + scenario.wheel_lag
+    work = _work_time(scenario)
+    first = work + ceil(scenario.parked / scenario.period) * scenario.period + scenario.wheel_lag
+    begins = first + (work + scenario.break_time) * np.arange(scenario.breaks)
     rest = scenario.break_time - scenario.wheel_lag
     times = {}
     for name in scenario.names[scenario.robots - scenario.switched_off :]:
-        before, after = (rest * scenario.generator(f"switch {name}").uniform(*AWAKE_SHARE, 2)).tolist()
-        times[name] = begin + before, begin + rest - after
+        before, after = rest * scenario.generator(f"switch {name}").uniform(*AWAKE_SHARE, (scenario.breaks, 2)).T
+        times[name] = list(zip((begins + before).tolist(), (begins + rest - after).tolist(), strict=True))
     return times
 
 
-def _break_begin(scenario: Scenario) -> float:
-    """Return the seconds of work before the break, which lies in the middle of the shift."""
-    return (scenario.duration - scenario.parked - scenario.break_time) / 2
+def _work_time(scenario: Scenario) -> float:
+    """Return the seconds of work before each break, and after the last."""
+    return (scenario.duration - scenario.parked - scenario.breaks * scenario.break_time) / (scenario.breaks + 1)
 
 
 def _work(scenario: Scenario, random: np.random.Generator, dock: Cell, heading: float) -> Iterator[Segment]:
     """Yield the endless path of a robot that starts in its dock."""
     cell = dock
-    until_break = _break_begin(scenario) if scenario.break_time else inf
+    until_break = _work_time(scenario) if scenario.break_time else inf
+    breaks_left = scenario.breaks
     is_near_depot = True
     while True:
         extent = min(DEPOT_AISLES, scenario.aisles) if is_near_depot else scenario.aisles
@@ -73,7 +76,8 @@ def _work(scenario: Scenario, random: np.random.Generator, dock: Cell, heading: 
             goal = dock
             segments, arrival = _drive(scenario, cell, heading, dock)
             segments.append(_wait(scenario, until_break - _duration(segments) + scenario.break_time))
-            until_break = inf
+            breaks_left -= 1
+            until_break += scenario.break_time + _work_time(scenario) - _duration(segments) if breaks_left else inf
         yield from segments
         cell = goal
         heading = arrival

@@ -82,6 +82,14 @@ def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("section", ["fixes", "day"])
+def test_a_short_shift_gives_world_poses(page: Path, section: str) -> None:
+    results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "60"])
+    first_row = page.read_text().split(f"<!-- begin generated: {section} -->")[1].strip().splitlines()[2]
+    assert float(first_row.split("|")[2]) > 50.0
+
+
 @pytest.mark.long
 def test_a_short_run_compares_both_ways_to_optimize(page: Path, tmp_path: Path) -> None:
     arguments = ["--only", "every_update", "--seeds", "1", "--seconds", "6", "--data", str(tmp_path)]

@@ -31,7 +31,7 @@ def test_robots_work_before_and_after_a_break_in_their_docks(racks):
 def test_a_robot_that_is_switched_off_rests_and_is_in_no_measurement():
     awake = replace(BREAK, gyro=True, gyro_rate=2.0, beacons=1, parked=7.5, wheel_lag=0.4)
     scenario = replace(awake, switched_off=1)
-    off, on = off_times(scenario)["r3"]
+    ((off, on),) = off_times(scenario)["r3"]
     log = simulate(scenario)
     assert on - off > 29.0
     assert np.ptp(log.truth["r3"][int(off) : int(on) + 2, 1:], axis=0).max() < 1e-9
@@ -80,3 +80,12 @@ def test_range_errors_change_only_with_motion():
 def test_impossible_shifts_are_refused(changes, message):
     with pytest.raises(ConfigurationError, match=message):
         replace(BREAK, **changes)
+
+
+def test_robots_stand_in_their_docks_whenever_they_are_off():
+    scenario = Scenario(route="shift", robots=2, area=20, speed=1, steps=1600, break_time=40, breaks=4, switched_off=1)
+    truth = simulate(scenario).truth["r2"]
+    spans = off_times(scenario)["r2"]
+    assert len(spans) == 4
+    for off, on in spans:
+        assert np.allclose(truth[(off <= truth[:, 0]) & (truth[:, 0] <= on), 1:3], truth[0, 1:3])

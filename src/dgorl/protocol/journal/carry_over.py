@@ -14,7 +14,7 @@ from dgorl.protocol.releases import Settings
 
 _OF_SENSORS = ("motion", "radio", "ranging", "bearings", "priors", "calibration", "corrections")
 _BY_ROBOT = ("antennas", "devices", "odometry")
-_OF_SITE = ("beacons", "clock", "origin")
+_OF_SITE = ("beacons", "clock", "origin", "origin_yaw")
 
 
 def carry_over(saved: Run | None, run: Run) -> SavedState | None:
