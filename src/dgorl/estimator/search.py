@@ -12,8 +12,9 @@ from dgorl.estimator.calibration.update import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.component import CoarsePose, Component, Step
+from dgorl.estimator.graph.component import CoarsePose, Component, Step, single_component
 from dgorl.estimator.health.state import HealthState
 from dgorl.estimator.parting import find_coarse_poses
 from dgorl.estimator.recovery import Failures
@@ -31,17 +32,21 @@ def search_and_merge(
     step = Step(view, {}, checkpoint.stamp)
     tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.health.valid_from)
     singles = [each for each in singles if each.segments[0] not in disowned]
-    components = sorted([*(track.component for track in tracks), *singles], key=lambda each: each.segments)
+    pivots = _find_pivots(Step.at(view, step.now), tracks)
+    of_tracks = (pivots.get(track.members[0], track.component) for track in tracks)
+    components = sorted([*of_tracks, *singles], key=lambda each: each.segments)
+    continued = tuple(each for each in checkpoint.hypothesis_sets if _has_same_frame(each, components))
+    checkpoint = replace(checkpoint, hypothesis_sets=continued)
+    held = checkpoint.health.on_probation(step.now).union(pivots)
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
     with failures.guard(key for each in singles for key in each.segments):
         coarse = find_coarse_poses(checkpoint, view)
-        found = _expand_trusted_first(checkpoint, unblocked, components, coarse)
+        found = _expand_trusted_first(checkpoint, unblocked, components, coarse, held)
         for component in _select_merged(found, components):
             with suppress(Undetermined):  # The parts then stay apart.
                 started = hand_over(found.view, component, step.now, tracks, coarse)
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
-        held = checkpoint.health.on_probation(step.now)
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
     kept = _slide_new_windows(tracks, checkpoint.tracks, step)
     health = checkpoint.health.after_search(sets, {key for track in kept for key in track.members}, step.now)
@@ -49,8 +54,29 @@ def search_and_merge(
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 
+def _find_pivots(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Component]:
+    """Return the parked robot that is alone in the world frame of its fixes, as a component without that frame.
+
+    Its peers can locate it, but they may be anywhere around it in the world. It must not merge until it drives.
+    """
+    alone = (track for track in tracks if len(track.component.segments) == 1 and track.verdicts.accepted)
+    segments = (step.segments[track.members[0]] for track in alone)
+    parked = (each for each in segments if is_stationary(each, step.low, step.now))
+    return {each.key: single_component(each, step.low, step.now) for each in parked}
+
+
+def _has_same_frame(hypothesis_set: HypothesisSet, components: Sequence[Component]) -> bool:
+    """Return whether earlier hypotheses have the world frame exactly if one of their components has it now."""
+    has_world = any(each.has_world for each in components if not hypothesis_set.segments.isdisjoint(each.segments))
+    return hypothesis_set.hypotheses[0].component.has_world == has_world
+
+
 def _expand_trusted_first(
-    checkpoint: Checkpoint, view: MeasurementView, components: Sequence[Component], coarse: Sequence[CoarsePose]
+    checkpoint: Checkpoint,
+    view: MeasurementView,
+    components: Sequence[Component],
+    coarse: Sequence[CoarsePose],
+    held: frozenset[SegmentKey],
 ) -> Expanded:
     """Search for the relative poses of components, and merge those that are confirmed.
 
@@ -64,13 +90,13 @@ def _expand_trusted_first(
     excluded = health.in_state(HealthState.EXCLUDED).keys()
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]
-    found = expand_linked(step, of_trusted, trusted, health.on_probation(step.now))
+    found = expand_linked(step, of_trusted, trusted, held)
     everyone = [*found.components, *(each for each in components if not excluded.isdisjoint(each.segments))]
     if len(everyone) == len(found.components) or _select_open(found, found.components):
         return found._replace(components=everyone)
     of_excluded = [each for each in checkpoint.hypothesis_sets if not excluded.isdisjoint(each.segments)]
-    held = frozenset(key for each in everyone for key in each.segments)
-    return expand_linked(replace(step, view=found.view), of_excluded, everyone, held)
+    all_keys = frozenset(key for each in everyone for key in each.segments)
+    return expand_linked(replace(step, view=found.view), of_excluded, everyone, all_keys)
 
 
 def _select_open(found: Expanded, components: Sequence[Component]) -> list[HypothesisSet]:

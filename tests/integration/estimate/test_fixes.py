@@ -10,7 +10,7 @@ from dgorl import Fix, Localizer, MeasurementError, Status, TeamFrameStatus, se2
 from dgorl.configuration import Configuration
 from dgorl.logs.log import in_order
 from dgorl.measurements import known_at
-from tests.support.driven import LOCATED, PERIOD, delayed_estimates
+from tests.support.driven import LOCATED, PERIOD, delayed_estimates, is_accurate
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest, trip
 
 RANGED_M = 0.5
@@ -75,6 +75,19 @@ def test_a_dock_locates_a_restarted_robot_without_driving():
     log = errand_log([[rest(80)]] * 3, off={"r3": (10.0, 60.0)})
     estimates, _ = follow(adding(log, *(fixes_of(log, name) for name in log.robots)), "unknown")
     assert estimates[65.0]["r3"]["r1"].status is Status.TRACKED
+
+
+@pytest.mark.long
+def test_a_parked_robot_with_the_only_fixes_is_found_and_shares_the_world_once_it_drives():
+    log = errand_log([[rest(60), circles(0, 50)], [circles(1, 110)], [circles(2, 110)]])
+    estimates, _ = follow(adding(log, fixes_of(log, "r1", until=60.0)), "unknown")
+    # The search's covariance is widened ninefold, so these small circles give one pose, but not an accurate one.
+    assert estimates[50.0]["r2"]["r1"].status is not Status.AMBIGUOUS
+    assert is_accurate(log, estimates[50.0]["r2"], "r1")
+    assert world_error(log, estimates[60.0]["r1"]) < 0.1
+    assert estimates[60.0]["r2"].team_pose is None
+    assert "world" in estimates[110.0]["r2"]
+    assert_never_wrong(log, {t: each for t, each in estimates.items() if t > 0})
 
 
 def test_repeating_a_dock_s_pose_does_not_make_it_more_certain():

@@ -9,7 +9,7 @@ from dgorl.estimator.challenges.outcome import displace
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.fixes.sources import Verdicts
 from dgorl.estimator.fixes.tuning import FIXES
-from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Run, Track
@@ -72,11 +72,6 @@ def _release_world(checkpoint: Checkpoint, track: Track) -> Checkpoint:
         checkpoint,
         tracks=tuple(filter(None, tracks)),
         coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
-        hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if not _has_world(each.groups)),
         distrusted=dict.fromkeys((each.key.robot for each in track.verdicts.accepted), checkpoint.stamp),
         has_released_world=True,
     )
-
-
-def _has_world(groups: Sequence[Sequence[SegmentKey]]) -> bool:
-    return any(WORLD_KEY in group for group in groups)

@@ -143,7 +143,17 @@ def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
         optimum = team_state(step.view.with_sensors(sensors), component, component.start, step.now)
     except Undetermined:  # The tracker's poses are then the only ones.
         return tracked
+    if sources := run.verdicts.accepted:
+        optimum = _align(optimum, tracked, max(sources, key=attrgetter("stamp")).key)
     return _widen(optimum, tracked)
+
+
+def _align(optimum: TeamState, tracked: TeamState, key: SegmentKey) -> TeamState:
+    """Move an optimum rigidly to the tracker's world pose of one member, because the graph lacks the recent fixes."""
+    index = tracked.members.index(key)
+    T_tracked_optimum = se2.compose(tracked.poses[index], se2.inverse(optimum.poses[index]))
+    moved = se2.compose(T_tracked_optimum, optimum.poses[:-1])
+    return replace(optimum, poses=np.vstack([moved, optimum.poses[-1]]))
 
 
 def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
