@@ -74,6 +74,7 @@ def instances() -> Iterator[Any]:
     yield dgorl.Configuration(window=20.0, antennas={"r1": (0.1, 0.0, 0.2)})
     yield from map(make, ("Odometry", "Range", "Rssi", "Bearing", "Height", "YawRate", "ClockState"))
     yield from (make(name, covariance=UPPER) for name in ("Displacement", "RelativePose"))
+    yield dgorl.Fix("r1", 1.0, 2.0, 3.0, 0.5, covariance=UPPER) if "Fix" in dgorl.__all__ else None
     values |= {"covariance": COVARIANCE, "robots": ("r1", "r2")}
     yield from (parts := [make(name) for name in ("Edge", "FormationEdge", "LearnedParameter", "PeerHypothesis")])
     edge, formation_edge, parameter, hypothesis = parts

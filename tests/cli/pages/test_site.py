@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from math import pi
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,9 +13,13 @@ import pytest
 from dgorl import Fix, Scenario, se2, simulate
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.maps import check_maps
+from dgorl.estimate import Status
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
+from dgorl.plotting.page.server import served
+from dgorl.plotting.page.snapshot import RobotView, snapshot
 from tests.cli.pages.browser import opened
+from tests.cli.pages.test_live import peer_at
 from tests.support.commandline import Dgorl
 
 if TYPE_CHECKING:
@@ -45,3 +50,17 @@ def test_two_maps_that_differ_are_noticed(offset: tuple[float, float, float]) ->
     other = [Fix("r2", t, *se2.compose(offset, pose).tolist()) for t, *pose in log.truth["r2"].tolist()]
     found = check_maps(replace(log, measurements=in_order([*log.measurements, *other])), log.settings())
     assert any("maps of r1 and r2 differ" in finding.what for finding in found) == any(offset)
+
+
+@pytest.mark.long
+def test_the_live_page_places_tags_through_a_robot(browser: Browser) -> None:
+    views = {
+        "r1": RobotView({"<b>tag": peer_at(2.0, 0.0, Status.POSITION)}, world_pose=(10.0, 5.0, pi / 2, 0.1)),
+        "r2": RobotView({}, age=9.0, world_pose=(1.0, 1.0, 0.0, 0.1)),
+    }
+    with served() as page, opened(browser, page.url, offline=False) as tab:
+        page.show(snapshot("site", list(views), views, "", wrong_fixes=["r1"]))
+        tab.wait_for_selector("#site td")
+        rows = [row.split()[:3] for row in tab.locator("#site tr").all_inner_texts()[1:]]
+        assert rows == [["<b>tag", "10.00", "7.00"], ["r1", "10.00", "5.00"], ["r2", "–", "–"]]
+        assert tab.evaluate("() => live.site.map.incidents.source.data.text") == ["fix fault"]

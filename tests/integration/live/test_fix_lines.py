@@ -13,7 +13,9 @@ import pytest
 
 from dgorl import Fix
 from dgorl.live.agent.agent import Agent
+from dgorl.protocol.bundles import wire
 from dgorl.protocol.bundles.bundle import Bundle
+from dgorl.protocol.bundles.envelope import unwrap
 from dgorl.protocol.bundles.wire import format_version, reopen
 from tests.support.live.bench import Bench
 
@@ -142,3 +144,23 @@ def test_the_time_of_the_last_motion_survives_a_restart(tmp_path: Path) -> None:
         robot.now = 60
         robot.drive(0.5, 0)
         assert [bundle.moved_at for bundle in robot.bundles()] == [0, None, 1, 1]
+
+
+def test_a_heading_that_may_be_in_degrees_causes_a_warning(robot: Robot) -> None:
+    assert not robot.send(type="fix", stamp=0, x=1, y=2, theta=90)
+    assert "degrees" in robot.agent.warnings[-1][0]
+
+
+@pytest.mark.long
+def test_a_peer_that_takes_gyro_data_but_no_fixes_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def unwrap_as_released(data: bytes, largest: int, newest: int) -> tuple[bytes, bytes]:
+        is_received = largest == wire.LIMITS.bundle
+        return unwrap(data, largest, wire.GATEWAY_VERSION if is_received else newest)
+
+    monkeypatch.setattr(wire, "unwrap", unwrap_as_released)
+    with Bench(tmp_path) as bench:
+        sender, _ = (bench.start(name, bench.team(TEAM)) for name in ("r1", "r2"))
+        for second in range(30):
+            bench.feed("r1", type="fix", stamp=second, x=0.2 * second, y=0)
+            bench.run(1, gyro=("r1",))
+        assert any("r2 does not accept this robot's fixes" in what for what, _ in sender.warnings)

@@ -35,7 +35,7 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.protocol.bundles.bundle import Moved
-from dgorl.sensing.fixes import DOCK_SIGMA, dock_fix, invalid_fix, project_gnss, variances_of
+from dgorl.sensing.fixes import DOCK_SIGMA, LARGEST_HEADING, dock_fix, invalid_fix, project_gnss, variances_of
 from dgorl.sensing.held_fix import HeldFix
 from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of, without_antennas
 from dgorl.sensing.radio import needs_origin
@@ -221,7 +221,7 @@ def read_line(
     position names its antennas only if the ``configuration`` needs that, because earlier releases would not use it.
 
     The lines of the gateway ``world`` name their sender. ``on_unknown_key`` receives a warning for each key that is not
-    used.
+    used, or whose unit is doubtful.
 
     Raises InvalidValue if the sensor reported no measurement, and MeasurementError for any other problem.
     """
@@ -236,6 +236,8 @@ def read_line(
     elif fields.get(SENDER, robot) != robot:
         _check_own_line(fields, robot, team)
         on_unknown_key(f"the key `from` of {fields['type']} lines is not used, because this agent is no gateway")
+    if isinstance(parsed, _Fix) and abs(parsed.theta or 0.0) > LARGEST_HEADING:
+        on_unknown_key("`theta` of a fix is more than a turn; it is read as radians, so convert it if it is in degrees")
     if ahead:
         parsed = _shift_timestamps(parsed, ahead)
     measured: Measurement | Notice | tuple[Range, Bearing]
