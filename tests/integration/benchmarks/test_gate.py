@@ -65,7 +65,7 @@ def test_teams_are_ranked_by_the_size_of_their_change():
     assert most_changed(BEFORE, BEFORE | after) == ["convoy/2/known", "tags/1/known"]
 
 
-def test_the_error_counts_from_the_first_fix_whatever_the_status():
+def test_the_error_counts_from_the_initialization_whatever_the_status():
     status = Status.AMBIGUOUS, Status.TRACKED, Status.UNOBSERVABLE, Status.UNOBSERVABLE
     assert typical_error([replace(pair_with([9.0, 0.1, 2.0, 3.0]), status=status)]) == pytest.approx(2.0)
 

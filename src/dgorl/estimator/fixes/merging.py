@@ -111,7 +111,8 @@ def _start(step: Step, own: Component, found: WorldPose, known: Component, befor
     covariance[np.ix_(is_own, is_own)] = spread + back @ tangent @ back.T
     covariance[np.ix_(~is_own, ~is_own)] = known.covariance
     keyframe = own.sequences[found.key].last
-    prior = Prior(keyframe, WORLD_KEY, (found.key,), found.pose[None], np.linalg.inv(tangent), np.zeros(3))
+    information = np.asarray(np.linalg.inv(tangent), float)
+    prior = Prior(keyframe, WORLD_KEY, (found.key,), found.pose[None], information, np.zeros(3))
     whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
 
     track = hand_over_linked(step.view, whole, step.now, list(filter(None, before)), is_known=True)
