@@ -9,8 +9,8 @@
 # make test-minimum    Test with the oldest versions of the dependencies that pyproject.toml allows.
 # make check           Check style, formatting and types.
 # make docs            Build the manual into out/site. Any warning fails the build.
-# make data            Download and convert the public recordings behind the README's table.
-# make results         Regenerate that table and both pages of results. DATA=folder adds other recordings;
+# make data            Download and convert the public recordings of real robots.
+# make results         Regenerate both pages of results. DATA=folder adds other recordings;
 #                      ARGS='--only speed' selects parts.
 # make wheel           Build and test a wheel in dist/, which installs on a fleet of such machines without a compiler.
 # make sanitize        Run the tests with a core built with AddressSanitizer and UBSan.

@@ -1,4 +1,4 @@
-"""Teams that replay the public recordings of ``make data``. Their summary is the README's table."""
+"""Teams that replay the public recordings of ``make data``."""
 
 from __future__ import annotations
 
@@ -34,11 +34,6 @@ def measure(options: Options) -> str:
     note = f"Each of the {len(platforms)} platforms has {len(teams) // len(platforms)} teams. "
     note += f"The largest error of a wrong pose is {number(largest_m, 1)} m." if largest_m else "No pose is wrong."
     return f"{summary}\n\n{note}{DETAILS}{format_scores('Platform', platforms)}"
-
-
-def extract_summary(section: str) -> str:
-    """Return the part of the section that the README repeats."""
-    return section.partition(DETAILS)[0].strip()
 
 
 def assemble_teams(options: Options) -> Iterator[tuple[str, Log]]:

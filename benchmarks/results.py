@@ -1,4 +1,4 @@
-"""Measure DGORL and rewrite docs/results.md, benchmarks/RESULTS.md and the README's table.
+"""Measure DGORL and rewrite docs/results.md and benchmarks/RESULTS.md.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
 """
@@ -41,8 +41,7 @@ from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
-README = Path(__file__).parents[1] / "README.md"
-CHANGELOG = README.with_name("CHANGELOG.md")
+CHANGELOG = Path(__file__).parents[1] / "CHANGELOG.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "real": real_teams.measure,
     "recordings": recordings.measure,
@@ -111,9 +110,6 @@ def rewrite_section(page: Path, name: str, options: Options) -> None:
     text = f"{tables}\n\n{_version()}, measured with `{_command(name, options)}` {cost}."
     text += f" {_environment()}" if name in TIMED else ""
     _write_section(page, name, text)
-    if name == "real" and page.resolve() == PAGE.resolve():
-        recipe = f"`make data` downloads the public recordings, and `{_command(name, options)}` reproduces the table."
-        _write_section(README, name, f"{real_teams.extract_summary(text)}\n{recipe}")
     print(text, flush=True)
 
 

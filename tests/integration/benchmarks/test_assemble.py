@@ -1,4 +1,4 @@
-"""Teams are assembled from recordings of one robot, and their scores reach the README."""
+"""Teams are assembled from recordings of one robot, and their scores reach the results page."""
 
 from __future__ import annotations
 
@@ -100,22 +100,18 @@ def test_the_scores_are_printed(capsys: pytest.CaptureFixture[str]) -> None:
     assert "| team_0, 2 robots | 1 |" in capsys.readouterr().out
 
 
-def test_measuring_rewrites_the_readme_unless_another_page_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_measuring_rewrites_the_results_unless_another_page_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(real_teams, "PLATFORMS", {"cart": replace(PLATFORMS["upf"], seconds=6, is_fitted=False)})
     monkeypatch.setattr(real_teams, "RADIOS", ["biased"])
-    for name in ("PAGE", "README"):
-        monkeypatch.setattr(results, name, Path(shutil.copy(getattr(results, name), ".")))
+    monkeypatch.setattr(results, "PAGE", Path(shutil.copy(results.PAGE, ".")))
     arguments, row = ["--only", "real", "--tracks", ".", "--seeds", "1"], "| Gyro or camera, held out | 1 |"
     results.main([*arguments, "--page", shutil.copy(results.PAGE, "trial.md")])
-    assert row not in read_section(results.README)
+    assert row not in read_section(results.PAGE)
     results.main(arguments)
-    assert row in read_section(results.README)
+    assert row in read_section(results.PAGE)
     assert "| `cart` (gyro or camera, held out) | 1 |" in read_section(results.PAGE)
 
 
-def test_the_readme_repeats_the_results_page() -> None:
+def test_the_results_page_has_every_platform() -> None:
     section = read_section(results.PAGE)
-    summary, _, recipe = read_section(results.README).rpartition("\n")
-    assert summary == real_teams.extract_summary(section)
-    assert f"measured with `{recipe.split('`')[-2]}`" in section
     assert all(f"`{name}`" in section for name in PLATFORMS)

@@ -41,6 +41,16 @@ def test_each_section_stands_once_on_its_own_page() -> None:
     assert set(manual) == results.IN_MANUAL
 
 
+def test_the_figures_of_the_readme_stand_in_the_tables_that_it_links() -> None:
+    root = results.CHANGELOG.parent
+    rows = re.findall(r"^\| \[.*\]\((.*)#(.*)\) \| (.*) \|$", (root / "README.md").read_text(), re.MULTILINE)
+    assert rows
+    for path, anchor, answer in rows:
+        sections = (root / path).read_text().split("\n## ")
+        (section,) = (each for each in sections if each.partition("\n")[0].lower().replace(" ", "-") == anchor)
+        assert all(f"| {figure} " in section for figure in re.findall(r"\d[\d.]*", answer)), answer
+
+
 def test_scores_match_their_definitions(pair: PairRecord) -> None:
     result = score([pair])
     assert result.rmse_m == pytest.approx(np.sqrt(16.1 / 3))
