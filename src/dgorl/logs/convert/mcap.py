@@ -17,6 +17,7 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import LogError, MissingExtraError, pip_install
+from dgorl.estimator.saved.state import SavedState
 from dgorl.io.text import as_dict
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds
@@ -32,7 +33,7 @@ FORMAT_VERSION = 5
 
 Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
 Version 3 added ``nlos_probability``, and version 4 tags and the other settings that release 0.4.0 lacks.
-Version 5 added fixes and the settings that release 0.7.0 lacks.
+Version 5 added fixes, saved states and the settings that release 0.7.0 lacks.
 """
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
@@ -46,7 +47,8 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The JSON message on the topic ``/dgorl/log``, which holds everything in a log that is not a measurement.
 
     If the log was recorded by a live robot, ``live`` names that robot, and ``run_settings`` maps the number of the
-    first update after each start of its agent to the settings that it was started with.
+    first update after each start of its agent to the settings that it was started with. ``states`` maps it to the
+    saved state that it restored, and ``stops`` maps the number of a part to its ``stop``. Both need version 5.
     """
 
     robots: tuple[str, ...]
@@ -55,6 +57,8 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     live: str | None = None
     version: int = 1
     run_settings: dict[int, dict[str, Any]] = msgspec.field(default_factory=dict)
+    states: dict[int, SavedState] | msgspec.UnsetType = msgspec.UNSET
+    stops: dict[int, tuple[str, float]] | msgspec.UnsetType = msgspec.UNSET
 
 
 def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch: Watch = iter) -> None:
@@ -89,9 +93,21 @@ def _format_version(log: Log) -> int:
     runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
     if any(map(is_newer_than_0_7, (log.configuration, *runs))) or any(isinstance(m, Fix) for m in log.measurements):
         return 5
+    if _find_states(log) or _find_stops(log):
+        return 5
     if any(map(is_newer_than_0_4, (log.configuration, *runs))) or any(map(is_position, log.measurements)):
         return 4
     return 3 if any(getattr(m, "nlos_probability", None) is not None for m in log.measurements) else 2
+
+
+def _find_states(log: Log) -> dict[int, SavedState]:
+    steps = log.live.steps if log.live else ()
+    return {k: step.state for k, step in enumerate(steps) if isinstance(step, RunStart) and step.state}
+
+
+def _find_stops(log: Log) -> dict[int, tuple[str, float]]:
+    parts = (part for step in (log.live.steps if log.live else ()) for part in step.admitted)
+    return {k: part.stop for k, part in enumerate(parts) if part.stop}
 
 
 def _check_times(log: Log) -> None:
@@ -110,7 +126,9 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -
     live = log.live.robot if log.live else None
     steps = log.live.steps if log.live else ()
     runs = {k: as_dict(dict(step.settings)) for k, step in enumerate(steps) if isinstance(step, RunStart)}
-    about = About(log.robots, starts, as_dict(dict(log.configuration)), live, make.version, runs)
+    states = _find_states(log) or msgspec.UNSET
+    stops = _find_stops(log) or msgspec.UNSET
+    about = About(log.robots, starts, as_dict(dict(log.configuration)), live, make.version, runs, states, stops)
     yield TimedMessage(
         first.at if first else 0, ABOUT, make("std_msgs/msg/String", msgspec.json.encode(about).decode())
     )

@@ -65,7 +65,7 @@ def read_exported_log(bag: Bag, watch: Watch) -> Log:
     count = sum(bag.topics[name].count for name in takes)
     for channel, _, data in watch(bag.records(takes), count):
         takes[channel.topic](bag.decode(channel, data))
-    live = None if about.live is None else Live(about.live, _steps(bag, about.live, about.run_settings, ticks, parts))
+    live = None if about.live is None else Live(about.live, _steps(bag, about.live, about, ticks, parts))
     restored: Iterable[Measurement] = (m for part in parts.values() for m in part if not isinstance(m, ClockReading))
     if live is not None:  # A restarted agent receives measurements again, and its initial poses are stored as priors.
         restored = {m for m in restored if not (isinstance(m, RelativePose) and m.prior)}
@@ -129,13 +129,15 @@ def _poses(rows: list[list[float]]) -> Callable[[Any], None]:
 
 
 def _steps(
-    bag: Bag, robot: str, run_settings: Mapping[int, Any], ticks: list[Any], parts: Mapping[int, list[Any]]
+    bag: Bag, robot: str, about: About, ticks: list[Any], parts: Mapping[int, list[Any]]
 ) -> tuple[LiveStep, ...]:
     """Rebuild a live robot's sequence of updates from an exported MCAP file, each with the measurements it accepted.
 
     ``ticks`` holds one message per update, and ``parts`` holds the numbered batches of measurements. Raises LogError
     for an inconsistent update message.
     """
+    states = about.states or {}
+    stops = about.stops or {}
     steps, first = list[LiveStep](), 0
     for tick in sorted(ticks, key=lambda tick: int(tick.number)):
         admitted = []
@@ -145,11 +147,13 @@ def _steps(
             restored = parts.get(part, [])
             readings = tuple(m for m in restored if isinstance(m, ClockReading))
             measurements = tuple(m for m in restored if not isinstance(m, ClockReading))
-            admitted.append(Part(measurements, (name, epoch) if name else None, readings))
+            admitted.append(Part(measurements, (name, epoch) if name else None, readings, stop=stops.get(part)))
         first += len(tick.clocks)
         started = (robot, int(tick.started[0])) if len(tick.started) else None
-        if tick.number in run_settings:
-            steps.append(RunStart(float(tick.now), tuple(admitted), started, settings=run_settings[tick.number]))
+        if tick.number in about.run_settings:
+            settings = about.run_settings[tick.number]
+            state = states.get(tick.number)
+            steps.append(RunStart(float(tick.now), tuple(admitted), started, settings=settings, state=state))
         else:
             steps.append(LiveStep(float(tick.now), tuple(admitted), started))
     return tuple(steps)
