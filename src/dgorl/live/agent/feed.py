@@ -228,6 +228,7 @@ class Feed:
         if revises:
             self._revised = now
         checkpoint = checkpoint_due(now)
+        is_first = not self._accepted  # A journal restores more than the history, which nobody sent late.
         taken, waiting = [], []
         for queued in sorted(self._waiting, key=lambda queued: queued.sequence):
             if queued.sequence in self._accepted.get(queued.origin, ()):
@@ -244,7 +245,8 @@ class Feed:
                 if self._is_newest(queued):
                     blocked.add(queued.origin)  # Accepting its successors would leave a gap to fill.
             elif now - min(queued.first, queued.odometry_start) > self._history:
-                self.rejected["too late"] += 1
+                if not is_first:
+                    self.rejected["too late"] += 1
             else:
                 self._note_accepted(queued)
                 taken.append(queued.sealed)

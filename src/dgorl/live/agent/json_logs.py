@@ -157,4 +157,4 @@ def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[t
                 "what": fault.what,
                 "advice": fault.advice,
             }
-            log.warning("a sensor is faulty", extra={"fields": fields, "kind": " ".join(fault.kind)})
+            log.warning("a sensor is faulty", extra={"fields": fields, "kind": (*fault.kind, fault.since)})
