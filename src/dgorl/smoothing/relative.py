@@ -133,8 +133,13 @@ class RelativePoses:
                 moved[:, :, k] += np.einsum("tij,tj->ti", back, a.twists)
             elif parameter == Parameter("lag", (peer.key.robot,)):
                 moved[:, :, k] -= b.twists
-            elif parameter == RANGE_SCALE and self._solution.fit.window.surveyed < 2:
+            elif parameter == RANGE_SCALE and not self._has_world_scale(peer):
                 moved[:, :2, k] = -se2.inverse(relative)[:, :2]  # It stretches the team, and no residual shows that.
         tangents += moved @ self._view.sensors.calibration.covariance_of(self._parameters) @ moved.swapaxes(1, 2)
         tangents = (tangents + tangents.swapaxes(1, 2)) / 2
         return Pair(peer, a, b, relative, with_second_order(relative, first_order(relative, tangents)), tangents)
+
+    def _has_world_scale(self, peer: Piece) -> bool:
+        """Return whether surveyed beacons or fixes give the distance to ``peer``, and not only the ranges."""
+        has_fixes = any(self._solution.builder.group.fixes.values())
+        return self._solution.fit.window.surveyed >= 2 or (has_fixes and peer == WORLD_PIECE)
