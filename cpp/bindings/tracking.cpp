@@ -300,9 +300,9 @@ nb::list fix_sources(const Run& run) {
     if (mixture.members[k].fixed_at() == -INFINITY) continue;
     for (const TrackedLink& link : mixture.links)
       if (link.key[1] == k || link.key[2] == k) linked_at = std::max(linked_at, link.stamp);
-    for (const FixSource& source : mixture.members[k].fix_sources)
-      if (source.stamp > -INFINITY)
-        out.append(nb::make_tuple(k, source.stamp, source.wrong_since, linked_at));
+    for (const bool has_heading : {false, true})
+      if (const FixSource& source = mixture.members[k].fix_sources[has_heading]; source.stamp > -INFINITY)
+        out.append(nb::make_tuple(k, has_heading, source.stamp, source.wrong_since, linked_at));
   }
   return out;
 }

@@ -714,8 +714,8 @@ class TrackerRun:
         """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
     def restart(self, members: Sequence[bool], parameters: Sequence[bool], keeps_world: bool = True) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
-    def fix_sources(self) -> list[tuple[int, float, float, float]]:
-        """Return each source's member, and the times of its last fix, of going wrong, and of the member's last link."""
+    def fix_sources(self) -> list[tuple[int, bool, float, float, float]]:
+        """Return each source of fixes as its member, followed by the other fields of ``fixes.sources.Source``."""
     def place_by_fix(self, member: int, has_heading: bool, is_awaited: bool) -> Tracker:
         """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
     def coast(self) -> Tracker:

@@ -12,11 +12,8 @@ constexpr int kConfirmations = 3;
 
 // The evidence of one member's recent links on its position.
 struct Votes {
-  std::set<std::int64_t> clear, blocked;  // the peers with such links
-  bool is_fresh = false, is_faulty = false;
-
-  // A move around one peer looks like an obstacle to the others, so one peer cannot outvote them.
-  bool agree() const { return !is_faulty && (blocked.empty() || clear.size() > 1); }
+  std::set<std::int64_t> clear, blocked, faulty;  // the peers with such links
+  bool is_fresh = false;
 };
 
 Votes count_votes(const Mixture& mixture, int member, double since) {
@@ -29,9 +26,20 @@ Votes count_votes(const Mixture& mixture, int member, double since) {
     const bool is_clear = !belief.is_blocked && belief.test.fault_in_open < 0.0;
     (is_clear ? out.clear : out.blocked).insert(peer);
     out.is_fresh |= is_clear && link.stamp > since;
-    out.is_faulty |= belief.test.fault_behind_obstacle > 0.0;
+    if (belief.test.fault_behind_obstacle > 0.0) out.faulty.insert(peer);
   }
   return out;
+}
+
+// A move around one peer looks like an obstacle to the others, so one peer cannot outvote them. But an
+// unconfirmed peer that fits nobody is no witness against a member that fits somebody.
+bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
+  const auto is_witness = [&](std::int64_t peer) {
+    return votes.clear.empty() || mixture.members[peer].odometry_record.awaited == 0 ||
+           !count_votes(mixture, static_cast<int>(peer), since).clear.empty();
+  };
+  if (std::any_of(votes.faulty.begin(), votes.faulty.end(), is_witness)) return false;
+  return votes.clear.size() > 1 || std::none_of(votes.blocked.begin(), votes.blocked.end(), is_witness);
 }
 
 }  // namespace
@@ -55,7 +63,7 @@ void confirm_restarted(Mixture& mixture, double since) {
     int& awaited = mixture.members[member].odometry_record.awaited;
     if (awaited == 0) continue;
     const Votes votes = count_votes(mixture, member, since);
-    if (!votes.agree())
+    if (!is_agreed(mixture, votes, since))
       awaited = kConfirmations;
     else if (votes.is_fresh || mixture.members[member].is_fixed_since(since - kMeasuredWithin))
       --awaited;

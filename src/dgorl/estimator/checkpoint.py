@@ -75,8 +75,8 @@ class Checkpoint:
     """When each radio last had a range, and which ones have fallen silent."""
     distrusted: Mapping[str, float] = field(default_factory=dict)
     """The robots whose fixes their peers have contradicted, with the time in seconds at which that began."""
-    has_released_world: bool = False
-    """Whether this checkpoint has given up the world frame, because the fixes show another one."""
+    world_moved_by: tuple[str, ...] = ()
+    """If this checkpoint has given up the world frame, the robots whose fixes show another one."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from dgorl.io.dates import date_suffix
 from dgorl.replay import Tick
-from dgorl.sensing.faults import FIX, SensorFault
+from dgorl.sensing.faults import FIX, MOVED_WORLD, SensorFault
 
 Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
@@ -23,7 +23,10 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
     entries = []
     for fault, until in _join_overlaps(outages).items():
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
-        if fault.sensor == FIX:
+        if fault.symptom == MOVED_WORLD:
+            when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
+            what = f"the world frame moved to the fixes of {fault.robot} {when}, after they had differed for a minute"
+        elif fault.sensor == FIX:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:
             what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
@@ -33,7 +36,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
 
 def _join_overlaps(outages: Outages) -> Outages:
     """Join the wrong fixes of a robot that overlap in time, because estimates can differ on when they began."""
-    joined = {fault: until for fault, until in outages.items() if fault.sensor != FIX}
+    joined = {fault: until for fault, until in outages.items() if fault.sensor != FIX or fault.symptom == MOVED_WORLD}
     latest: dict[str, SensorFault] = {}
     for fault in sorted(outages.keys() - joined.keys(), key=lambda fault: (fault.since, fault.robot)):
         earlier = latest.get(fault.robot)

@@ -8,6 +8,7 @@ from dgorl.io.dates import date_suffix
 
 RADIO = "radio"
 FIX = "fix"
+MOVED_WORLD = "has differed from the world frame for a minute"
 SILENT = "has had no ranges, although another radio was within reach"
 SILENT_ADVICE = "check the power, cable and driver of that radio, and whether its antenna is covered"
 
@@ -56,5 +57,11 @@ def silent_radio(name: str, since: float) -> SensorFault:
 
 def wrong_fixes(robot: str, since: float) -> SensorFault:
     """Return the fault of a robot whose fixes the team has contradicted from ``since`` seconds on."""
-    advice = "relocalize that robot, and check that its map or dock has the same frame as those of the others"
+    advice = "relocalize that robot, and check its map or the pose of its dock"
     return SensorFault(robot, FIX, since, "contradicts the team's odometry and ranges", "it is not used", advice)
+
+
+def moved_world(robot: str, stamp: float) -> SensorFault:
+    """Return the fault of a robot whose fixes the world frame follows from ``stamp`` seconds on."""
+    advice = "check that robot's localization, because all world poses were wrong either before this time or after it"
+    return SensorFault(robot, FIX, stamp, MOVED_WORLD, "the world frame has moved to it", advice)

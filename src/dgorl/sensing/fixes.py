@@ -24,7 +24,7 @@ LARGEST_HEADING = 6.3
 FARTHEST_M = 100e3
 """A site is smaller than this. Farther from the origin, the tangent plane would also distort distances."""
 
-NOT_A_NUMBER = "fix whose position is empty, NaN or infinite"
+NOT_A_NUMBER = "fix whose x or y is empty, NaN or infinite"
 NO_SOLUTION = "fix without a GNSS solution"
 NO_UNCERTAINTY = "fix whose sigma or covariance is zero, NaN or infinite (state its true uncertainty)"
 NEEDS_ORIGIN = "latitude and longitude need the world frame's `origin: [latitude, longitude]` in team.yaml"

@@ -27,7 +27,7 @@ class AcceptedFixes:
 
     def note(self, checkpoint: Checkpoint) -> None:
         """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
-        if checkpoint.has_released_world:
+        if checkpoint.world_moved_by:
             self._stamps.clear()
         for robot, since in checkpoint.distrusted.items():
             if since == checkpoint.stamp:

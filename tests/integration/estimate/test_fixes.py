@@ -8,6 +8,7 @@ import pytest
 
 from dgorl import Fix, Localizer, MeasurementError, Status, TeamFrameStatus, se2, smooth
 from dgorl.configuration import Configuration
+from dgorl.evaluation.outages import describe_outages
 from dgorl.logs.log import in_order
 from dgorl.measurements import known_at
 from tests.support.driven import LOCATED, PERIOD, delayed_estimates, is_accurate
@@ -77,6 +78,18 @@ def test_a_dock_locates_a_restarted_robot_without_driving():
     assert estimates[65.0]["r3"]["r1"].status is Status.TRACKED
 
 
+@pytest.mark.parametrize("wrong", ["r1", "r2", "r3"])
+@pytest.mark.parametrize("outward_m", [3.0, -2.0])
+def test_a_wrong_dock_misleads_no_parked_robot(wrong, outward_m):
+    log = errand_log([[rest(30)]] * 3)
+    outward = log.truth[wrong][0, 1:3] - np.mean([rows[0, 1:3] for rows in log.truth.values()], axis=0)
+    frames = dict.fromkeys(log.robots, (0.0, 0.0, 0.0)) | {wrong: (*outward_m * outward / np.hypot(*outward), 0.0)}
+    estimates, _ = follow(adding(log, *(fixes_of(log, name, frame=frames[name]) for name in log.robots)), "unknown")
+    posed = [each for team in estimates.values() for each in team.values() if each.team_pose and each.stamp > 1]
+    assert all(world_error(log, each) < RANGED_M for each in posed)
+    assert {each.robot for each in posed if each.stamp == 30} == set(log.robots) - {wrong}
+
+
 @pytest.mark.long
 def test_a_parked_robot_with_the_only_fixes_is_found_and_shares_the_world_once_it_drives():
     log = errand_log([[rest(60), circles(0, 50)], [circles(1, 110)], [circles(2, 110)]])
@@ -144,6 +157,8 @@ def test_the_world_follows_its_only_source_after_a_minute():
     assert after.team_pose.jumps != before.team_pose.jumps
     assert after["r1"].jumps == before["r1"].jumps
     assert all(each["r2"]["r1"].status is Status.TRACKED for t, each in estimates.items() if t > 45)
+    entries = describe_outages({fault: t for t, each in estimates.items() for fault in each["r2"].faults})
+    assert sum("the world frame moved to the fixes of r1" in entry["what"] for entry in entries) == 1
 
 
 def test_a_second_map_holds_the_world_and_gives_the_lost_robot_its_pose():

@@ -8,8 +8,11 @@ import numpy as np
 import pytest
 
 import dgorl
+from dgorl import Fix
 from dgorl.configuration import merge
 from dgorl.live.telemetry.report import peers_of
+from dgorl.logs.convert.mcap import write_mcap
+from dgorl.logs.log import in_order
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
 from tests.support.driven import LOCATED, true_relative
@@ -20,8 +23,10 @@ pytestmark = pytest.mark.long
 
 ROBOTS = ("r1", "r2", "r3")
 PARKED = 60.0
-REJOIN_S = 4.0
-"""A restarted agent takes the messages of its first 2 s for replays, and then asks for them again."""
+REJOIN_S = 2.0
+"""A restarted agent takes the messages of this time for replays, and then asks for them again."""
+REFILL_S = REJOIN_S + 5.0
+"""Odometry that only fills a gap waits for the next checkpoint. Until then, a peer may have turned in that gap."""
 
 
 def parked_lab(folder, *, stays=True, later=(), **options):
@@ -63,8 +68,10 @@ def assert_tracked(lab, robots=ROBOTS):
 def assert_repeatable(lab, robot):
     shut_down(lab, robot)
     path = lab.folder / f"{robot}.journal"
-    replayed = [peers_of(tick.estimates[robot]) for tick in dgorl.localize(dgorl.open(path))]
-    assert replayed == [report.peers for report in lab.reports[robot]]
+    write_mcap(dgorl.open(path), path.with_suffix(".mcap"))
+    for each in (path, path.with_suffix(".mcap")):
+        replayed = [peers_of(tick.estimates[robot]) for tick in dgorl.localize(dgorl.open(each))]
+        assert replayed == [report.peers for report in lab.reports[robot]]
 
 
 def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
@@ -72,6 +79,8 @@ def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
     before = lab.reports["r1"][-1]
     reload(lab, {"maneuvers": {"speed": 0.2}})
     lab.run(PARKED + REJOIN_S)
+    assert all(lab.reports["r1"][-1].peers[name].status in LOCATED for name in ROBOTS[1:])
+    lab.run(PARKED + REFILL_S)
     assert_tracked(lab)
     after = lab.reports["r1"][-1]
     assert after.team_pose.pose == pytest.approx(before.team_pose.pose, abs=0.05)
@@ -87,7 +96,7 @@ def test_retiring_a_robot_keeps_the_poses_of_the_others(tmp_path):
     lab = parked_lab(tmp_path, off={"r1": (PARKED, 200.0)})
     lab.team = replace(lab.team, robots={name: lab.team.robots[name] for name in ROBOTS[1:]})
     reload(lab, {})
-    lab.run(PARKED + REJOIN_S)
+    lab.run(PARKED + REFILL_S)
     assert_tracked(lab, ROBOTS[1:])
 
 
@@ -151,6 +160,33 @@ def test_the_calibration_outlasts_a_night_unless_its_settings_change(tmp_path, s
     reload(lab, settings)
     lab.run(160.0)
     assert speed_scale() == pytest.approx(learned if is_kept else 1.0, abs=0.005)
+
+
+def test_a_dock_that_its_robot_has_left_holds_the_world_after_a_reload(tmp_path):
+    log = errand_log([[circles(k, 20), rest(60)] for k in range(3)])
+    fixes = [Fix(name, 0.5, *log.truth[name][1, 1:].tolist(), 0.02, 0.005) for name in ROBOTS]
+    wrong = [Fix("r2", stamp, x + 10.0, y, theta) for stamp, x, y, theta in log.truth["r2"].tolist() if stamp > 70]
+    log = replace(log, starts={}, measurements=in_order([*log.measurements, *fixes, *wrong]))
+    lab = Lab(log, tmp_path, configuration=log.settings({"history": 20, "window": 10}))
+    for robot in ROBOTS:
+        lab.start(robot)
+    lab.run(PARKED)
+    reload(lab, {})
+    lab.run(79.0)
+    assert lab.reports["r2"][-1].team_pose.pose[:2] == pytest.approx(log.truth["r2"][-1, 1:3], abs=0.5)
+
+
+def test_a_robot_that_has_missed_the_fixes_gets_the_world_from_its_peers(tmp_path):
+    log = errand_log([[circles(k, 90)] for k in range(3)], off={"r1": (0.0, 30.0)})
+    fixes = [Fix(name, 0.5, *log.truth[name][1, 1:].tolist(), 0.02, 0.005) for name in ROBOTS[1:]]
+    log = replace(log, starts={}, measurements=in_order([*log.measurements, *fixes]))
+    lab = Lab(log, tmp_path, configuration=log.settings({"history": 25, "window": 20, "status": {"accuracy": 3.0}}))
+    for robot in ROBOTS[1:]:
+        lab.start(robot)
+    lab.run(30.0)
+    lab.start("r1")
+    lab.run(90.0)
+    assert {each.team_pose.frame for each in lab.reports["r1"] if each.team_pose and each.stamp > 35} == {"world"}
 
 
 @pytest.mark.slow

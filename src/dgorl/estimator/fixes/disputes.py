@@ -13,7 +13,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.sensing.faults import SensorFault, wrong_fixes
+from dgorl.sensing.faults import SensorFault, moved_world, wrong_fixes
 
 
 def find_verdicts(runs: Sequence[Run]) -> Verdicts:
@@ -28,9 +28,12 @@ def find_wrong_fixes(
     found = {each.key.robot: each.wrong_since for each in verdicts.wrong}
     for robot, since in checkpoint.distrusted.items():
         is_accepted = any(each.key.robot == robot for each in verdicts.accepted)
-        if not is_accepted and view.fixes[robot].between(now - STATISTICS.filter.fix_pause_s, now):
+        # A dock's wrong heading shows only after its robot has left.
+        recent_s = FIXES.patience_s if now - since <= STATISTICS.filter.fix_pause_s else STATISTICS.filter.fix_pause_s
+        if not is_accepted and robot in view.fixes and view.fixes[robot].between(now - recent_s, now):
             found[robot] = since
-    return [wrong_fixes(robot, since) for robot, since in sorted(found.items())]
+    wrong = [wrong_fixes(robot, since) for robot, since in sorted(found.items())]
+    return wrong + [moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by]
 
 
 def settle_disputes(checkpoint: Checkpoint, runs: Sequence[Run]) -> Checkpoint:
@@ -41,13 +44,13 @@ def settle_disputes(checkpoint: Checkpoint, runs: Sequence[Run]) -> Checkpoint:
     verdicts = find_verdicts(runs)
     removed = checkpoint.displaced | checkpoint.health.valid_from.keys()
     distrusted = _update_distrust(checkpoint, verdicts, removed)
-    checkpoint = replace(checkpoint, distrusted=distrusted, has_released_world=False)
+    checkpoint = replace(checkpoint, distrusted=distrusted, world_moved_by=())
     track = next((each for each in checkpoint.tracks if each.component.has_world), None)
     lasting = [each for each in verdicts.wrong if each.wrong_s >= FIXES.patience_s]
     if track is None or not lasting:
         return checkpoint
     if verdicts.is_world_disputed:
-        return _release_world(checkpoint, track)
+        return _release_world(checkpoint, track, verdicts)
     lost = {each.key for each in lasting if each.is_alone and each.key.robot not in distrusted}
     return displace(checkpoint, track, lost) if lost else checkpoint
 
@@ -65,13 +68,13 @@ def _update_distrust(checkpoint: Checkpoint, verdicts: Verdicts, removed: Set[Se
     return found
 
 
-def _release_world(checkpoint: Checkpoint, track: Track) -> Checkpoint:
+def _release_world(checkpoint: Checkpoint, track: Track, verdicts: Verdicts) -> Checkpoint:
     """Return the checkpoint without the world frame, which its sources have contradicted."""
     tracks = (each.without_world() if each is track else each for each in checkpoint.tracks)
     return replace(
         checkpoint,
         tracks=tuple(filter(None, tracks)),
         coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
-        distrusted=dict.fromkeys((each.key.robot for each in track.verdicts.accepted), checkpoint.stamp),
-        has_released_world=True,
+        distrusted=dict.fromkeys((each.key.robot for each in verdicts.accepted), checkpoint.stamp),
+        world_moved_by=tuple(sorted({each.key.robot for each in verdicts.wrong})),
     )

@@ -116,7 +116,5 @@ def _start(step: Step, own: Component, found: WorldPose, known: Component, befor
     whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
 
     track = hand_over_linked(step.view, whole, step.now, list(filter(None, before)), is_known=True)
-    for key, has_heading in found.sources:
-        core = track.core.start().place_by_fix(track.members.index(key), has_heading, is_awaited=bool(known.segments))
-        track = replace(track, core=core)
-    return track
+    # A team that is the first in the world keeps its relative poses, so there is nothing to confirm.
+    return track.with_sources(found.sources, are_awaited=bool(known.segments) or len(own.segments) == 1)

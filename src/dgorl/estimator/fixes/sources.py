@@ -15,6 +15,7 @@ class Source(NamedTuple):
     """The fixes of one segment, either with or without a heading. Times are in seconds."""
 
     key: SegmentKey
+    has_heading: bool
     stamp: float
     """The time of the last fix."""
     wrong_since: float
@@ -58,7 +59,7 @@ class Verdicts(NamedTuple):
 
 def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> Verdicts:
     """Return the verdicts of a tracker's run at ``now`` seconds."""
-    sources = [Source(members[k], stamp, since, linked_at) for k, stamp, since, linked_at in core.fix_sources()]
+    sources = [Source(members[row[0]], *row[1:]) for row in core.fix_sources()]
     current = (each for each in sources if now - each.stamp <= STATISTICS.filter.fix_pause_s)
     wrong = [each for each in current if each.wrong_s >= FIXES.outlier_s]
     return Verdicts([each for each in sources if each.wrong_s < 0.0], wrong, is_surveyed)

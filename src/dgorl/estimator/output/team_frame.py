@@ -70,6 +70,8 @@ class TeamFrame:
         """The time of the earliest fix or known initial pose, in seconds."""
         self.fixed_since = inf
         """That of the earliest fix."""
+        self._has_missed_fixes = False
+        """Whether only a peer's announced pose has shown the world frame. Its timestamp may be on another clock."""
         self._is_live = False
         self._announced: dict[str, dict[int, list[FramePose]]] = {}
         self._origins: dict[SegmentKey, tuple[int, Array]] = {}
@@ -90,8 +92,9 @@ class TeamFrame:
         self._is_live = True
         if announced is None:
             return
-        if announced.covariance is not None and self.world_since == inf:  # The fixes were before this robot's time.
-            self.world_since = -inf
+        if announced.covariance is not None and self.world_since == inf:
+            self.world_since = announced.stamp
+            self._has_missed_fixes = True
         epochs = self._announced.setdefault(announced.robot, {})
         known = epochs.setdefault(announced.epoch, [])
         if announced not in known:
@@ -157,7 +160,7 @@ class TeamFrame:
 
     def is_world(self, view: MeasurementView, now: float) -> bool:
         """Return whether the team frame is the world frame at ``now`` seconds."""
-        return self.world_since <= now or has_surveyed_world(view.configuration)
+        return self.world_since <= now or self._has_missed_fixes or has_surveyed_world(view.configuration)
 
     def reference(self, view: MeasurementView) -> str | None:
         """Return the configured reference robot, or else the first by name. In a live team, only it announces poses."""

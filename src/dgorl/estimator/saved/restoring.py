@@ -61,7 +61,8 @@ def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Check
     stamp = restoration.stamp
     # Sensors hardly drift while they are switched off, so the calibration counts as new.
     learned = {robot: Learned(stamp, _as_calibration(robot, own)) for robot, own in state.calibration.items()}
-    checkpoint = Checkpoint(stamp, learned=learned, jumps={(a, b): count + 1 for a, b, count in state.jumps})
+    jumps = {(a, b): count + 1 for a, b, count in state.jumps}
+    checkpoint = Checkpoint(stamp, learned=learned, jumps=jumps, distrusted=dict(state.distrusted))
     step = Step.at(checkpoint.applied_to(view), stamp)
     failures = Failures()
     tracks = []
@@ -99,4 +100,6 @@ def _restore_track(step: Step, saved: SavedComponent, *, has_other_sensors: bool
         paths[WORLD_KEY] = WORLD_POSES
     poses = np.concatenate([path.poses for path in paths.values()])
     prior = prior_from_covariance(keyframe, list(paths), poses, np.pad(covariance, (0, 3 * saved.has_world)))
-    return start_track(step.view, Component(paths, (prior,), covariance=covariance), now, None, now).as_origin()
+    track = start_track(step.view, Component(paths, (prior,), covariance=covariance), now, None, now)
+    sources = ((keys[each.name], has_heading) for each in saved.members for has_heading in each.sources)
+    return track.with_sources(sources, are_awaited=False).as_origin()

@@ -27,7 +27,8 @@ def save_state(checkpoint: Checkpoint, view: MeasurementView, began: float, *, h
         if (own := each.of_robot(robot))
     }
     jumps = tuple((a, b, count) for (a, b), count in sorted(checkpoint.jumps.items()))
-    return SavedState(checkpoint.stamp, began, tuple(components), calibration, jumps, has_fixes)
+    distrusted = tuple(sorted(checkpoint.distrusted.items()))
+    return SavedState(checkpoint.stamp, began, tuple(components), calibration, jumps, has_fixes, distrusted=distrusted)
 
 
 def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> SavedComponent:
@@ -39,7 +40,10 @@ def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> 
 
     def save_member(key: SegmentKey, pose: Array) -> SavedMember:
         is_unconfirmed = key in track.unconfirmed and not view.core_of(key).is_off(now)
-        return SavedMember(key.robot, key.epoch, tuple(pose.tolist()), view.seen_until(key, now), is_unconfirmed)
+        sources = tuple(each.has_heading for each in track.verdicts.accepted if each.key == key)
+        return SavedMember(
+            key.robot, key.epoch, tuple(pose.tolist()), view.seen_until(key, now), is_unconfirmed, sources
+        )
 
     members = tuple(save_member(keys[k], poses[k]) for k in kept)
     rows = [3 * k + axis for k in kept for axis in range(3)]

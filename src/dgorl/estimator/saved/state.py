@@ -20,6 +20,8 @@ class SavedMember:
     seen_until: float
     is_unconfirmed: bool = False
     """Whether it is switched on, but no ranges have confirmed its pose yet."""
+    sources: tuple[bool, ...] = ()
+    """For each source of its fixes that agrees with the world frame, whether it has a heading."""
 
 
 @dataclass(frozen=True)
@@ -62,6 +64,8 @@ class SavedState:
     has_fixes: bool = False
     has_other_sensors: bool = False
     """Whether the poses were estimated with other settings of the sensors."""
+    distrusted: tuple[tuple[str, float], ...] = ()
+    """See ``Checkpoint.distrusted``."""
 
     @property
     def members(self) -> list[SavedMember]:

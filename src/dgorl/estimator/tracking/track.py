@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence, Set
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 from math import floor, inf, log, nan, sqrt
@@ -184,6 +184,16 @@ class Track:
         if not view.absences:
             return self
         return self.without([key for key in self.component.segments if view.has_driven_unseen(key, self.stamp, now)])
+
+    def with_sources(self, sources: Iterable[tuple[SegmentKey, bool]], *, are_awaited: bool) -> Track:
+        """Return the track whose world frame rests on some members' fixes, which have a heading or not.
+
+        If they ``are_awaited``, the ranges must confirm their poses.
+        """
+        core = self.core
+        for key, has_heading in sources:
+            core = core.start().place_by_fix(self.members.index(key), has_heading, are_awaited)
+        return replace(self, core=core)
 
     def without_world(self) -> Track | None:
         """Return the track of the relative poses alone, or None if there are none."""
