@@ -9,19 +9,20 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.model import CoreParameter, CoreSource, Role
 from dgorl.estimator.tracking.statistics import FilterStatistics
 
-UNCORRECTED = np.stack([np.zeros((3, 3)), np.ones((3, 3))])
 NO_PARAMETERS = Role(False, [-1] * 13, [-1])
 
 
 def component_of(measurements, kind="range", *, kernel=_core.NONE, has_world=False, first=0, count=1):
-    """Return the component of the robots "a" and "b", with one table of measurements."""
+    """Return the component of the robots, which stand 3 m apart, with one table of measurements."""
     store = MeasurementStore(Configuration())
     store.extend(measurements)
     store.accept(60.0, checkpoint_due=True)
     component = _core.Component(has_world, store.view.motion, (-40.0, 3.0))
-    for segment, y in zip(store.view.segments, (0.0, 3.0), strict=True):
+    for k, segment in enumerate(store.view.segments):
+        y = 3.0 * k
         component.add_member(segment.core, first, np.tile([0.0, y, 0.0], (count, 1)), False, None, (1.0, 1.0, 1.0), [])
-    component.add_measurements(store.tables[kind].core, kind, 1.0, kernel, 1.0, 1.0, UNCORRECTED)
+    ones = np.ones((len(store.view.segments) + 1,) * 2)
+    component.add_measurements(store.tables[kind].core, kind, 1.0, kernel, 1.0, 1.0, np.stack([0 * ones, ones]))
     return component
 
 

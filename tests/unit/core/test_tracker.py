@@ -230,3 +230,22 @@ def test_a_blocked_range_is_left_out_of_the_factor_graph(distance, left_out):
     component = standing_pair(distance, 0.05)
     tracker = start_tracker(component, np.zeros((6, 6)), model_of(can_be_blocked=True))
     assert len(tracker.run(component, 0.5).left_out()) == left_out
+
+
+@pytest.mark.parametrize("heading", [2.0, -2.5])
+def test_a_large_team_finds_the_unknown_heading_of_a_parked_robot_that_drives_off(heading):
+    """Only a robot that has links is split, so it first stands for 1 s."""
+    names = "abcdefghijklmn"
+    poses = np.array([[6.0 * np.cos(k), 6.0 * np.sin(k), 0.0] for k in range(len(names))])
+    poses[-1] = 0.0
+    velocity = 0.5 * np.array([np.cos(heading), np.sin(heading)])
+    measurements = []
+    for stamp in np.arange(0.5, 6.5, 0.5).tolist():
+        measurements += [Odometry(name, stamp - 0.5, stamp, 0.5 * (name == "n" and stamp > 1), 0.0) for name in names]
+        distances = np.hypot(*(poses[:3, :2] - max(stamp - 1, 0) * velocity).T).tolist()
+        measurements += [Range(name, "n", stamp, each, 0.05) for name, each in zip("abc", distances, strict=True)]
+    component = component_of(measurements, kernel=_core.CAUCHY)
+    covariance = np.diag([1e-6] * (poses.size - 1) + [3.0])
+    tracker = _core.Tracker(model_of(), component, [NO_PARAMETERS] * len(names), poses.ravel(), covariance, 0.0)
+    found, _ = tracker.run(component, 6.0).graph_state(component)
+    assert se2.between(found[0], found[-1]) == pytest.approx(se2.between(poses[0], [*5 * velocity, heading]), abs=0.1)
