@@ -12,13 +12,14 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from dgorl import Configuration, Scenario, localize, simulate
+from dgorl import Configuration, Fix, Scenario, localize, simulate
 from dgorl.configuration import merge
 from dgorl.io.text import as_dict
-from dgorl.logs.log import Live, LiveStep, Log, Part
+from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.odometry_timeline import as_displacement
 from dgorl.measurements import Movement, Range, known_at
 from dgorl.replay import known_starts
+from dgorl.sensing.fixes import dock_fix, project_gnss
 from tests.support.carts import cart_log
 
 TEAM: dict[str, Any] = {"robots": 3, "area": 8.0, "period": 0.2, "steps": 35, "seed": 1, "route": "warehouse"}
@@ -31,6 +32,13 @@ class Scene(NamedTuple):
     settings: Mapping[str, Any] = {}
     initial: str = "known"
     edit: Callable[[Log], Log] = lambda log: log
+    convert: Callable[[Configuration], list[Fix]] = lambda configuration: []
+    """Gives further measurements, which the inputs convert with the settings."""
+
+
+def dock_and_gnss(configuration: Configuration) -> list[Fix]:
+    positions = (project_gnss(Fix("r1", stamp, 48.00001, 11.0), configuration) for stamp in (2.0, 3.0, 4.0))
+    return [dock_fix("r1", 0.5, "left", configuration), *positions]
 
 
 def with_silent_robot(log: Log) -> Log:
@@ -74,6 +82,7 @@ SCENES = {
     "silent": Scene(edit=with_silent_robot),
     "off": Scene(RANGES | {"route": "none", "motion": "static"}, edit=with_silent_robot),
     "stated": Scene(edit=with_stated_covariances),
+    "fixes": Scene({}, {"docks": {"left": [0.0, 0.0, 0.0]}, "origin": [48.0, 11.0]}, "unknown", convert=dock_and_gnss),
     "angle": Scene(
         settings={"bearings": {"mirrored": True}},
         initial="unknown",
@@ -122,6 +131,10 @@ CHANGES: dict[str, dict[str, Any]] = {
     },
     "off": {"motion.stays_when_off": True},
     "stated": {"motion.stated_covariance": False},
+    "fixes": {
+        **{"docks": {"left": [1.0, 0.0, 0.0]}, "origin": [48.00001, 11.0]},
+        **{"origin_yaw": 1.0, "gnss_antennas": {"r1": [0.3, 0.0]}},
+    },
     "angle": {"bearings.starts_in_front": True},
 }
 
@@ -133,8 +146,10 @@ def log_of(scene: str) -> Log:
 
 
 def estimates(scene: str, changes: dict[str, Any]) -> list[dict[str, Any]]:
-    log, (_, settings, initial, _) = log_of(scene), SCENES[scene]
+    log, (_, settings, initial, _, convert) = log_of(scene), SCENES[scene]
     configuration = merge(log.settings({"period": 1.0, **settings}), changes, "the test")
+    if fixes := convert(configuration):
+        log = replace(log, measurements=in_order([*log.measurements, *fixes]))
     return [tick.estimates["r1"].to_dict() for tick in localize(log, configuration, initial=initial, egos=["r1"])]
 
 
