@@ -450,7 +450,7 @@ class Agent:
         shareable = [sealed for sealed in known if names_only_members(sealed.bundle, self.team.roster)]
         self._gossip.restore(shareable, self.journal.accepted, now)
         for sealed in known:
-            self._estimator.offer(sealed)
+            self._estimator.offer(sealed, is_restored=True)
         own = [s.bundle for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch)]
         self._last_motion = LastMotion(own)
         poses = (bundle.frame_pose for bundle in own if bundle.frame_pose is not None)

@@ -130,9 +130,9 @@ class Estimator:
         """Continue with a team file that only adds robots."""
         self._roster = team.roster
 
-    def offer(self, sealed: Sealed) -> None:
+    def offer(self, sealed: Sealed, *, is_restored: bool = False) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
-        self._feed.offer(sealed)
+        self._feed.offer(sealed, is_restored=is_restored)
         if sealed.bundle.robot != self._clock[0]:
             for row in sealed.bundle.odometry:
                 self._recent.add(row)

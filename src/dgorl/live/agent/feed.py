@@ -20,7 +20,7 @@ With ``clock: estimated``, bundles do not wait for a revision, so late data dela
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from heapq import heappop, heappush
 from itertools import count
@@ -79,6 +79,8 @@ class _Queued:
     last: float
     odometry_start: float
     odometry_end: float
+    is_restored: bool = False
+    """Whether it comes from the journal, which holds more than the history. Nobody has sent it late then."""
 
     @classmethod
     def of(cls, sealed: Sealed) -> _Queued:
@@ -132,9 +134,10 @@ class Feed:
         """
         return data_column(self._accepted)
 
-    def offer(self, sealed: Sealed) -> None:
+    def offer(self, sealed: Sealed, *, is_restored: bool = False) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
-        self._waiting.append(_Queued.of(sealed))
+        queued = _Queued.of(sealed)
+        self._waiting.append(replace(queued, is_restored=True) if is_restored else queued)
 
     def due(
         self,
@@ -228,7 +231,6 @@ class Feed:
         if revises:
             self._revised = now
         checkpoint = checkpoint_due(now)
-        is_first = not self._accepted  # A journal restores more than the history, which nobody sent late.
         taken, waiting = [], []
         for queued in sorted(self._waiting, key=lambda queued: queued.sequence):
             if queued.sequence in self._accepted.get(queued.origin, ()):
@@ -245,7 +247,7 @@ class Feed:
                 if self._is_newest(queued):
                     blocked.add(queued.origin)  # Accepting its successors would leave a gap to fill.
             elif now - min(queued.first, queued.odometry_start) > self._history:
-                if not is_first:
+                if not queued.is_restored:
                     self.rejected["too late"] += 1
             else:
                 self._note_accepted(queued)

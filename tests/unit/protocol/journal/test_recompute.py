@@ -126,6 +126,13 @@ def test_late_bundles_are_passed_on_together():
     assert len(feed.due(35.5, takes_late=True)) == 1  # This bundle is not late.
 
 
+def test_old_bundles_from_the_journal_do_not_count_as_late():
+    feed = Feed(Configuration(history=60.0))
+    feed.offer(sealed(0, 39.5, 40.5), is_restored=True)
+    assert feed.due(100.0, takes_late=True) == ()
+    assert not feed.rejected
+
+
 def test_bundles_older_than_the_history_are_refused():
     feed = Feed(Configuration(history=60.0))
     feed.offer(sealed(0, 39.5, 40.5))
