@@ -84,11 +84,12 @@ def test_the_monitor_notices_its_stale_file_and_shows_no_heading_for_a_tag(tmp_p
     assert remark.startswith("this monitor uses a different team.yaml")
     console = Console(width=120, record=True)
     console.print(tables(state, "r1"))
-    tag, robot = (
+    tag, robot, own_in_world = (
         line.partition("tracked")[2].split() for line in console.export_text().splitlines() if "tracked" in line
     )
     assert (tag[2], tag[4]) == ("–", "–")
     assert "–" not in robot[:5]
+    assert "–" not in own_in_world[:5]
 
 
 def test_the_journal_limit_is_given_in_mebibytes(tmp_path: Path) -> None:
