@@ -128,13 +128,13 @@ def test_the_positions_of_two_parked_robots_give_the_heading():
 ELSEWHERE = (5.0, 0.0, 0.0)
 
 
-def astray(log, until):
+def map_jump(log, until):
     return fixes_of(log, "r1", 0, 50), fixes_of(log, "r1", 50, until, frame=ELSEWHERE), fixes_of(log, "r1", until)
 
 
 def test_the_only_map_is_disputed_while_it_is_wrong():
     log = circling(90)
-    estimates, _ = follow(adding(log, *astray(log, 80)), "unknown")
+    estimates, _ = follow(adding(log, *map_jump(log, 80)), "unknown")
     assert_never_wrong(log, {t: each for t, each in estimates.items() if t > 0})
     during = estimates[70.0]["r2"]
     assert (blamed(during), during.team_frame_status) == (["r1"], TeamFrameStatus.FIX_DISPUTED)
@@ -145,13 +145,13 @@ def test_the_only_map_is_disputed_while_it_is_wrong():
 
 def test_one_outlier_is_not_reported():
     log = circling(60)
-    estimates, _ = follow(adding(log, *astray(log, 51)), "unknown", period=0.5)
+    estimates, _ = follow(adding(log, *map_jump(log, 51)), "unknown", period=0.5)
     assert all(world_error(log, each["r1"]) < 0.1 and not blamed(each["r1"]) for t, each in estimates.items() if t > 5)
 
 
 def test_the_world_follows_its_only_source_after_a_minute():
     log = circling(130)
-    estimates, _ = follow(adding(log, *astray(log, inf)), "unknown")
+    estimates, _ = follow(adding(log, *map_jump(log, inf)), "unknown")
     before, after = estimates[47.5]["r2"], estimates[130.0]["r2"]
     assert world_error(log, after, ELSEWHERE) < RANGED_M
     assert after.team_pose.jumps != before.team_pose.jumps
@@ -163,7 +163,7 @@ def test_the_world_follows_its_only_source_after_a_minute():
 
 def test_a_second_map_holds_the_world_and_gives_the_lost_robot_its_pose():
     log = circling(130)
-    estimates, _ = follow(adding(log, *astray(log, inf), fixes_of(log, "r2")), "unknown")
+    estimates, _ = follow(adding(log, *map_jump(log, inf), fixes_of(log, "r2")), "unknown")
     assert blamed(estimates[130.0]["r1"]) == ["r1"]
     assert world_error(log, estimates[130.0]["r1"]) < RANGED_M
 
@@ -210,7 +210,7 @@ def test_the_order_of_arrival_and_earlier_updates_have_no_effect():
 @pytest.mark.parametrize(("until", "frame"), [(80, (0.0, 0.0, 0.0)), (inf, ELSEWHERE)])
 def test_smoothing_uses_only_the_accepted_fixes(until, frame):
     log = circling(150)
-    smoothed = smooth(adding(log, *astray(log, until)), {"period": 2.5})
+    smoothed = smooth(adding(log, *map_jump(log, until)), {"period": 2.5})
     rows = smoothed.trajectories["r3"]
     assert smoothed.frame == "world"
     assert np.abs(rows[:, 1:3] - log.truth["r3"][::5, 1:3] - frame[:2]).max() < 0.3
