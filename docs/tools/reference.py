@@ -99,7 +99,8 @@ def dataclass_rows(options: type, prefix: str = "") -> Iterator[str]:
             name = metavar or field.name.upper()
         else:
             aliases = [alias for note in annotations for alias in getattr(note, "aliases", None) or ()]
-            flags = ", ".join([*aliases, f"--{prefix}{field.name}".replace("_", "-")])
+            spelling = next((note.name for note in annotations if getattr(note, "name", None)), field.name)
+            flags = ", ".join([*aliases, f"--{prefix}{spelling}".replace("_", "-")])
             name = flags if plain is bool else f"{flags} {metavar or ('FILE' if plain is Path else 'VALUE')}"
         yield row(name, format_default(field.default), descriptions.get(field.name, ""), choices(plain))
 
