@@ -15,6 +15,10 @@ agent makes them between updates where it can, from a quarter of a period after 
   checkpoint.
 
 With ``clock: estimated``, bundles do not wait for a revision, so late data delays the update.
+
+An agent computes each checkpoint in the idle time before the update that needs it. An update must still wait if that
+time is too short, if the robot's own measurements are late, or if ``period`` is 1 s or more. The agent then keeps
+exchanging bundles between checkpoints.
 """
 
 from __future__ import annotations
