@@ -134,7 +134,14 @@ void add_drift(const Mixture& mixture, Hypothesis& h, int member, const Odometry
     drift(mixture.members[member].odometry[k], k >= Calibration::kGyroScale ? 1.0
                                                : k == Calibration::kForward ? of_scales.x()
                                                                             : of_scales.z());
-  for (const int offset : mixture.members[member].offsets) drift(offset, 1.0);
+  for (const int offset : mixture.members[member].offsets) {
+    if (mixture.state_of(offset) == kNoState || !mixture.model->learns) continue;
+    drift(offset, 1.0);
+    // Drift widens the prior too. Otherwise `widen_offsets` would take back more of it than is left.
+    const ParameterPrior& prior = h.prior_of(mixture.model->parameters[offset]);
+    if (prior.drift > 0.0)
+      h.widenings[offset] = h.widening_of(offset) + step.duration * prior.drift / prior.variance;
+  }
 }
 
 // Returns the reported acceleration just before `to` [s], including the centripetal one.

@@ -91,6 +91,7 @@ void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {
                                 (variance / prior - 1.0) / prior);
     }
   }
+  mark_offsets_widened(mixture);
 }
 
 }  // namespace dgorl

@@ -39,24 +39,39 @@ void change_priors(const Mixture& mixture, Hypothesis& trial) {
   for (const auto& [parent, added] : shared) trial.gaussian.add_rank_one(added.data(), 0.0, 1.0);
 }
 
+// The part of a parameter that its parent does not explain.
+struct OwnPart {
+  LinearForm form;
+  double mean, variance, prior_variance;
+  double widening;  // the factor on the prior variance that its size calls for
+};
+
+OwnPart own_part(const Mixture& mixture, const Hypothesis& h, int parameter) {
+  const ParameterModel& model = mixture.model->parameters[parameter];
+  const ParameterPrior& prior = h.prior_of(model);
+  LinearForm form;
+  form.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(model.parent), -prior.weight);
+  const double mean = h.gaussian.value(mixture.state_of(parameter)) -
+                      prior.weight * h.gaussian.value(mixture.state_of(model.parent));
+  const double variance = h.gaussian.variance(form);
+  const double surplus = (square(mean) + variance) / prior.variance - 1.0;
+  return {form, mean, variance, prior.variance,
+          1.0 + surplus / (mixture.model->statistics.offset_freedom + 1.0)};
+}
+
 void widen_prior(Mixture& mixture, int parameter) {
   if (mixture.state_of(parameter) == kNoState) return;
-  const ParameterModel& model = mixture.model->parameters[parameter];
   for (Hypothesis& h : mixture.hypotheses) {
-    const ParameterPrior& prior = h.prior_of(model);
-    LinearForm own;
-    own.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(model.parent), -prior.weight);
-    const double mean = own.dot(&h.gaussian[0]), variance = h.gaussian.variance(own);
+    const OwnPart own = own_part(mixture, h, parameter);
     const double before = h.widening_of(parameter);
-    const double after = 1.0 + ((square(mean) + variance) / prior.variance - 1.0) /
-                                   (mixture.model->statistics.offset_freedom + 1.0);
-    // The drift of an offset that nothing shows is no evidence.
-    if (!(after > kLeastWidening * before && variance < before * prior.variance)) continue;
+    // An offset that nothing shows is no evidence.
+    if (!(own.widening > kLeastWidening * before && own.variance < before * own.prior_variance)) continue;
     // A measurement of zero with a negative variance takes back a part of the prior.
+    const double negative = own.prior_variance / (1.0 / own.widening - 1.0 / before);
     std::vector<double> gain(h.gaussian.size());
-    h.gaussian.times(own, gain.data());
-    h.gaussian.update(gain.data(), -mean, variance + prior.variance / (1.0 / after - 1.0 / before));
-    h.widenings[parameter] = after;
+    h.gaussian.times(own.form, gain.data());
+    h.gaussian.update(gain.data(), -own.mean, own.variance + negative);
+    h.widenings[parameter] = own.widening;
   }
 }
 
@@ -69,6 +84,20 @@ void widen_offsets(Mixture& mixture, std::size_t source) {
     if (&member == &mixture.members.front()) widen_prior(mixture, mixture.model->parameters[own].parent);
     widen_prior(mixture, own);
   }
+}
+
+void mark_offsets_widened(Mixture& mixture) {
+  const auto mark = [&](int parameter) {
+    if (mixture.state_of(parameter) == kNoState) return;
+    for (Hypothesis& h : mixture.hypotheses)
+      h.widenings[parameter] = std::max(h.widening_of(parameter), own_part(mixture, h, parameter).widening);
+  };
+  for (const TrackedMember& member : mixture.members)
+    for (const int own : member.offsets) {
+      if (own == kNoParameter) continue;
+      mark(mixture.model->parameters[own].parent);
+      mark(own);
+    }
 }
 
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {

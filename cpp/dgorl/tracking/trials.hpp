@@ -36,4 +36,7 @@ void try_other_shadowing(Mixture& mixture);
 // is a step of expectation maximization for Student's distribution (Lange, Little and Taylor, JASA 1989).
 void widen_offsets(Mixture& mixture, std::size_t source);
 
+// Notes that the estimates of the offsets already have that tail, as those from an earlier track do.
+void mark_offsets_widened(Mixture& mixture);
+
 }  // namespace dgorl
