@@ -7,7 +7,7 @@ to that time too, and the newcomers join each of its hypotheses. No measurement 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import floor, inf, nextafter
 
@@ -24,11 +24,13 @@ from dgorl.estimator.graph.marginalization import relative_covariance
 from dgorl.estimator.graph.window import Window, assemble, load_into_core
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Paths, Track, excess_of
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
@@ -62,7 +64,8 @@ def hand_over(
     early = _until(component, begin)
     window = assemble(view, with_links(step, component), component.start, stamp, None)
     rows = np.array([window.index(key, early.sequences[key].last) for key in component.segments])
-    covariance = TRACKING.replay_variance_factor * native.covariance(window.problem, window.problem.initial, rows)
+    new = {k for k, key in enumerate(component.segments) if earlier is None or key not in earlier.members}
+    covariance = _spread_by_noise(step, component, window, rows, new)
     covariance += _spread_by_offsets(view, window, rows, stamp)
     surveyed = view.given.beacons if component.has_world else {}
     is_loose = np.repeat([surveyed.get(key.robot) is None for key in component.segments], 3)
@@ -76,6 +79,28 @@ def hand_over(
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
     return track
+
+
+def _spread_by_noise(step: Step, component: Component, window: Window, rows: Indices, new: Set[int]) -> Array:
+    """Return the widened covariance (3m, 3m) of the poses ``rows`` (m,) of a component's graph.
+
+    That graph lacks the blocked ranges. If one of the ``new`` members has no others, they count after all. Otherwise
+    the replay would forget where the search has found it, and has too few hypotheses to find it again.
+    """
+    of_excess = np.zeros((len(rows), 3))
+    if unmeasured := new - _find_measured(window):
+        whole = assemble(step.view.leaving_out(LeftOut()), with_links(step, component), component.start, step.now, None)
+        if blocked := unmeasured & _find_measured(whole):
+            window = whole
+            of_excess[sorted(blocked), :2] = STATISTICS.filter.excess_sigma_m**2
+    of_graph = native.covariance(window.problem, window.problem.initial, rows)
+    return np.asarray(TRACKING.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
+
+
+def _find_measured(window: Window) -> set[int]:
+    """Return the members that have a scalar measurement in a graph."""
+    ends = (end for scalars in window.problem.scalars for end in window.links(scalars)[:2])
+    return {member for end in ends for member in end.tolist()}
 
 
 def _spread_by_offsets(view: MeasurementView, window: Window, rows: Indices, now: float) -> Array | float:
