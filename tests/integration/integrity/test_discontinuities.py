@@ -45,17 +45,18 @@ def test_a_robot_locates_nobody_in_the_update_in_which_its_odometry_ends_with_an
 @pytest.mark.slow
 @pytest.mark.parametrize(("robots", "seed"), [(3, 0)])
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
+    """Its pose is right long before it must be located. For 60 s its ellipse allows for a fault that lasts."""
     log = simulated(
-        robots=robots, steps=240, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
+        robots=robots, steps=270, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
     )  # fmt: skip
-    estimates = estimates_of(log, update_times(1.0, 120.0))
+    estimates = estimates_of(log, update_times(1.0, 135.0))
     assert any(e["r2"].status in LOCATED for e in estimates if KIDNAPPED_AT - 5 <= e.stamp < KIDNAPPED_AT)
     unlocated = [e for e in estimates if KIDNAPPED_AT < e.stamp <= KIDNAPPED_AT + 15 and e["r2"].status not in LOCATED]
     assert unlocated
     reason = unlocated[0]["r2"].reason
     assert "inconsistent" in reason or unlocated[0]["r2"].status is Status.AMBIGUOUS
-    relocalized = [e for e in estimates if e.stamp > 100 and e["r2"].status in LOCATED]
-    assert relocalized
+    relocalized = [e for e in estimates if e.stamp > 100]
+    assert any(e["r2"].status in LOCATED for e in relocalized)
     assert all(is_within_sigmas(log, e, "r2") for e in relocalized)
 
 
