@@ -7,6 +7,7 @@
 
 #include "builder.hpp"
 #include "dgorl/faults/blame.hpp"
+#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/tracker.hpp"
@@ -48,11 +49,17 @@ ParameterModel parameter_of(nb::handle given) {
 }
 
 SourceModel source_of(nb::handle given) {
-  return {field<int>(given, "shift"),           field<int>(given, "gain"),
-          field<int>(given, "delay"),           field<bool>(given, "has_pair_offsets"),
-          field<bool>(given, "can_be_blocked"), field<double>(given, "white"),
-          field<double>(given, "least_white"),  field<double>(given, "slow"),
-          field<double>(given, "least_slow"),   field<double>(given, "link_offset")};
+  return {field<int>(given, "shift"),
+          field<int>(given, "gain"),
+          field<int>(given, "delay"),
+          field<bool>(given, "has_pair_offsets"),
+          field<bool>(given, "can_be_blocked"),
+          field<double>(given, "white"),
+          field<double>(given, "least_white"),
+          field<double>(given, "slow"),
+          field<double>(given, "least_slow"),
+          field<double>(given, "link_offset"),
+          field<bool>(given, "starts_cluttered")};
 }
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
@@ -218,9 +225,10 @@ nb::list noise_of(const Run& run) {
   nb::list out;
   for (std::size_t k = 0; k < mixture.model->sources.size(); ++k) {
     const SourceBelief& belief = mixture.best().sources[k];
-    out.append(nb::make_tuple(
-        white_noise(*mixture.model, mixture.best(), k), slow_variance(*mixture.model, mixture.best(), k),
-        belief.count > 0.0 ? belief.variances / belief.count : 0.0, belief.white[0].count));
+    out.append(nb::make_tuple(white_noise(*mixture.model, mixture.best(), k),
+                              slow_variance(*mixture.model, mixture.best(), k),
+                              belief.count > 0.0 ? belief.variances / belief.count : 0.0,
+                              belief.white[0].count, mean_clutter_variance(mixture, k)));
   }
   return out;
 }

@@ -698,7 +698,7 @@ class TrackerRun:
         """Return the χ² statistic of the innovations since the tracker's start, and its degrees of freedom."""
     def parameters(self) -> tuple[list[int], _Array, _Array]:
         """Return the numbers of the parameters that have had an effect, with their mean and covariance."""
-    def noise(self) -> list[tuple[float, float, float, float]]:
+    def noise(self) -> list[tuple[float, float, float, float, float]]:
         """Return the fields of ``sensors.noise.Noise`` for each table."""
     def odometry_noise(self) -> tuple[list[float], _Array]:
         """Return the shares of the H hypotheses, and the factors (H n, 3) on each member's odometry noise."""

@@ -32,12 +32,21 @@ def side_by_side(more=(), **options):
     return component_of([*odometry, Range("a", "b", 2.0, 3.1, 1e-3), *more], **options)
 
 
-def model_of(priors=(), shared=(-1, -1, -1), sources=1, classes=(1.0,), parent=-1, can_be_blocked=False, **statistics):
+def model_of(
+    priors=(),
+    shared=(-1, -1, -1),
+    sources=1,
+    classes=(1.0,),
+    parent=-1,
+    can_be_blocked=False,
+    is_cluttered=False,
+    **statistics,
+):
     """Return a model with white noise of the stated size, and by default no other choices than outliers and classes.
 
     ``priors`` holds for each parameter its prior in each class.
     """
-    source = CoreSource(*shared, True, can_be_blocked, 1.0, 1.0, 0.0, 0.0, 0.0)
+    source = CoreSource(*shared, True, can_be_blocked, 1.0, 1.0, 0.0, 0.0, 1e-12 if is_cluttered else 0.0, is_cluttered)
     parameters, limits = [CoreParameter(parent, -1, each) for each in priors], ((0, 0), (1.0, 0.15, 0.2))
     statistics = FilterStatistics(**statistics)
     return _core.TrackerModel(statistics, parameters, [source] * sources, classes, (-40.0, 3.0), True, *limits)

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "dgorl/links/nlos.hpp"
+#include "dgorl/tracking/clutter.hpp"
 
 namespace dgorl {
 namespace {
@@ -50,7 +51,7 @@ double parked_time(const Mixture& mixture, const Observation& z, const TrackedLi
 
 // One meaning of a measurement under one hypothesis, its parent.
 struct Branch {
-  enum Kind { kContinues, kBegins, kOutlier } kind;
+  enum Kind { kContinues, kSteps, kBegins, kOutlier } kind;
   std::size_t parent;
   double weight;
   bool is_blocked = false;
@@ -137,6 +138,7 @@ class Correction {
         model_(mixture.model->sources[z.source]),
         number_(mixture.find_link(z.link)),
         state_(mixture.links[number_].state),
+        length_((mixture.best().position(z.b.member) - mixture.best().position(z.a.member)).norm()),
         gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)),
         parked_(std::min(parked_time(mixture, z, mixture.links[number_]), gap_)),
         aged_(gap_ - (1.0 - statistics_.parked_aging) * parked_),
@@ -154,6 +156,7 @@ class Correction {
       parent.of_poses = std::max(parent.expected.row.dot(parent.gain), 0.0);
       test_link(h, parent);
     }
+    mixture.links[number_].length = length_;
   }
 
   // Returns whether a range is too short for a pose that awaits confirmation. Among parked robots, the
@@ -225,12 +228,19 @@ class Correction {
     link.variance = square(kept) * link.variance + added;
   }
 
+  // Returns the variance of the offset of a link with some length [m].
+  double offset_variance(const Hypothesis& h, double length) const {
+    return model_.link_offset + clutter_variance(*mixture_.model, h, length);
+  }
+
   // Moves the link's error to the time of the measurement.
   void age_link(Hypothesis& h) const {
     if (mixture_.links[number_].stamp > z_.stamp) return;
     if (const int offset = mixture_.links[number_].offset; offset != kNoState) {
       const double kept = std::exp(-aged_ / statistics_.link_offset_time_s);
-      h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
+      const double before = offset_variance(h, mixture_.links[number_].length);
+      const double now = offset_variance(h, length_);
+      h.gaussian.fade(offset, kept * std::sqrt(now / before), now * (1.0 - square(kept)));
     }
     if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * aged_);
     const double kept = decay(h).kept;
@@ -287,6 +297,12 @@ class Correction {
       out.push_back({Branch::kOutlier, k, weight + std::log(share) + density, link.is_blocked});
       weight += std::log1p(-share);
     }
+    Branch continues{Branch::kContinues, k, weight, link.is_blocked, link.error, link.variance};
+    if (state_ != kNoState) {
+      continues.error = h.gaussian[state_];
+      continues.error_variance = h.gaussian.covariance(state_, state_);
+    }
+    const double shared = state_ == kNoState ? 0.0 : parents_[k].gain[state_];
     if (model_.can_be_blocked) {
       const double rates = change_rate(statistics_, belief, false) + change_rate(statistics_, belief, true);
       const double switches =
@@ -303,20 +319,17 @@ class Correction {
           begins(statistics_.large_excess_m, statistics_.large_excess_sigma_m, (1.0 - partial) * large),
           is_less_likely));
       if (link.is_blocked) {
-        const double excess = state_ == kNoState ? link.error : h.gaussian[state_];
-        out.back() =
-            std::max(out.back(), begins(excess, statistics_.partial_jump_sigma_m, partial), is_less_likely);
+        // A step keeps the error of the old excess, so it says nothing about the true distance.
+        Branch steps = continues;
+        steps.kind = Branch::kSteps;
+        steps.error_variance += square(statistics_.partial_jump_sigma_m);
+        out.back() = std::max(out.back(), weigh(steps, jumps * partial, shared), is_less_likely);
         out.push_back(weigh({Branch::kBegins, k, weight, false, 0.0, slow_error(h)}, switches, 0.0));
       }
       // An obstacle between parked robots can stay for any time.
       if (!is_parked()) stays -= jumps + link.is_blocked * switches;
     }
-    Branch continues{Branch::kContinues, k, weight, link.is_blocked, link.error, link.variance};
-    if (state_ != kNoState) {
-      continues.error = h.gaussian[state_];
-      continues.error_variance = h.gaussian.covariance(state_, state_);
-    }
-    out.push_back(weigh(continues, stays, state_ == kNoState ? 0.0 : parents_[k].gain[state_]));
+    out.push_back(weigh(continues, stays, shared));
   }
 
   // Wrong poses drift with time, so an innovation counts by the time that it covers. Measurements that a
@@ -349,6 +362,8 @@ class Correction {
     if (b.kind == Branch::kBegins) {
       set_error(h, 0.0, b.error_variance);
       (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
+    } else if (b.kind == Branch::kSteps) {
+      set_error(h, 1.0, square(statistics_.partial_jump_sigma_m));
     } else {
       count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -clipping, clipping), 1.0);
     }
@@ -429,6 +444,7 @@ class Correction {
   const FilterStatistics& statistics_;
   const SourceModel& model_;
   const int number_, state_;
+  const double length_;    // of the link [m]
   const double gap_;       // since the link's last measurement [s]
   const double parked_;    // the part of that time in which both ends were parked
   const double aged_;      // the time by which the link's errors have aged meanwhile

@@ -65,6 +65,7 @@ struct TrackedLink {
   int offset = kNoState;     // the state of its offset
   double stamp = -INFINITY;  // of its last measurement [s]
   double sigma = 0.0, height = 0.0;  // of that measurement
+  double length = 0.0;               // at that time [m]
 };
 
 // What one hypothesis knows about one link. Its error is a slow one while it is clear, and otherwise an
@@ -110,6 +111,7 @@ struct Choices {
   // The standard deviations in position and in heading are 2^level times those of the classes.
   std::array<int, 2> levels = {};
   bool has_long_shadows = false;  // selects the correlation distance of shadowing
+  bool is_cluttered = false;      // see clutter.hpp
 
   bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
   int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }
@@ -129,7 +131,8 @@ struct Choices {
   }
   bool operator==(const Choices& other) const {
     return team_class == other.team_class && odd == other.odd && has_wheels_of(other) &&
-           creeping == other.creeping && levels == other.levels && has_long_shadows == other.has_long_shadows;
+           creeping == other.creeping && levels == other.levels &&
+           has_long_shadows == other.has_long_shadows && is_cluttered == other.is_cluttered;
   }
 };
 

@@ -18,6 +18,7 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(parked_aging) \
   X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
   X(large_excess_sigma_m) X(least_excess_m) X(partial_jump_share) X(partial_jump_sigma_m) \
+  X(clutter_excess) X(clutter_sigma) X(clutter_cost) X(clutter_time_s) \
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(stall_cost) X(stall_end_cost) \
@@ -68,7 +69,8 @@ struct SourceModel {
   double white, least_white;
   // The same for the variance of a link's slow error, which is zero if there is none.
   double slow, least_slow;
-  double link_offset;  // the variance of a link's drifting offset, beyond the offsets of its members
+  double link_offset;     // the variance of a link's drifting offset, beyond the offsets of its members
+  bool starts_cluttered;  // whether an earlier track has found clutter
 };
 
 struct TrackerModel {

@@ -4,10 +4,14 @@
 #include <numeric>
 
 #include "dgorl/motion/relative.hpp"
+#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/observation.hpp"
 
 namespace dgorl {
 namespace {
+
+// No range shows the mean excess of a site's clutter. It is uncertain by this share of the typical one.
+constexpr double kClutterSpread = 0.5;
 
 // A smaller team with too long ranges gives the same measurements as wheels that all report too little. No
 // weight would ever decide between such branches, so only the second moment of the other one is added.
@@ -30,9 +34,10 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
   }
   if (count == 0.0) return;
   Eigen::VectorXd change = Eigen::VectorXd::Zero(poses.mean.size());
-  for (int k = 0; k < mixture.size(); ++k)
-    change.segment<2>(3 * k) = scales / count * (poses.mean.segment<2>(3 * k) - center);
-  poses.covariance += mixture.model->wrong_scale_probability * change.lazyProduct(change.transpose());
+  for (int k = 0; k < mixture.size(); ++k) change.segment<2>(3 * k) = poses.mean.segment<2>(3 * k) - center;
+  const double of_wheels = mixture.model->wrong_scale_probability * square(scales / count);
+  const double of_clutter = square(kClutterSpread * clutter_excess(*mixture.model, h));
+  poses.covariance += (of_wheels + of_clutter) * change.lazyProduct(change.transpose());
 }
 
 // Returns the parameter of the offset that all ranges share, or kNoParameter.

@@ -3,6 +3,8 @@
 #include <Eigen/Cholesky>
 #include <algorithm>
 
+#include "dgorl/tracking/clutter.hpp"
+
 namespace dgorl {
 namespace {
 
@@ -165,7 +167,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   e.residual = z.value;
   Vector2 by_position;
   if (z.type == FactorType::kRange) {
-    const double scale = std::exp(-h.gaussian.value(gain));
+    const double scale = std::exp(clutter_excess(*mixture.model, h) - h.gaussian.value(gain));
     e.residual -= scale * distance;
     e.per_metre = scale;
     by_position = scale * apart / distance;

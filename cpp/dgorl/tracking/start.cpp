@@ -30,6 +30,7 @@ Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& c
   mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
   Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
   h.sources.resize(mixture.model->sources.size());
+  for (const SourceModel& source : mixture.model->sources) h.choices.is_cluttered |= source.starts_cluttered;
   std::vector<int> all;
   for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
   add_pose_covariance(h, all, covariance);

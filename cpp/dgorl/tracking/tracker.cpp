@@ -5,6 +5,7 @@
 
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/solver/covariance.hpp"
+#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/fixes.hpp"
 #include "dgorl/tracking/reader.hpp"
@@ -142,6 +143,14 @@ std::vector<char> find_endangered(const Track& track) {
   return out;
 }
 
+// Returns whether the other choice of clutter is tried at a keyframe. A site stays cluttered while its
+// links are calm for a while, so the end of clutter is tried rarely.
+bool questions_clutter(const Mixture& mixture, std::int64_t keyframe) {
+  const std::int64_t rarely =
+      std::max(keyframe_before(mixture.model->statistics.clutter_time_s), kTrialPeriod);
+  return (keyframe + 1) % (mixture.best().choices.is_cluttered ? rarely : kTrialPeriod) == 0;
+}
+
 // Prepares the mixture for the time from a keyframe to `to` [s].
 void begin_keyframe(Track& track, const Component& component, std::int64_t keyframe, double to) {
   Mixture& mixture = track.mixture;
@@ -176,8 +185,11 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   if (is_driving && phase == 1 && evidence.has_shadowing && mixture.model->learns)
     try_other_shadowing(mixture);
   if (is_turning) try_other_team_classes(mixture);
-  for (std::size_t k = 0; k < component.sources.size(); ++k)
-    if (component.sources[k].type == FactorType::kRange) widen_offsets(mixture, k);
+  for (std::size_t k = 0; k < component.sources.size(); ++k) {
+    if (component.sources[k].type != FactorType::kRange) continue;
+    widen_offsets(mixture, k);
+    if (is_driving && questions_clutter(mixture, keyframe)) try_other_clutter(mixture, k);
+  }
   split_wide_hypotheses(mixture, speeds, time_of(keyframe));
   mixture.reduce();
 }

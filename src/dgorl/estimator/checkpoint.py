@@ -156,7 +156,7 @@ class Checkpoint:
         """Return the calibration and noise levels with which factor graphs are built after this checkpoint."""
         if not self._sensors:
             factors: dict[Source, float] = {
-                (kind,): each.white + TRACKING.correlated_measurements * each.slow / each.stated
+                (kind,): each.white + TRACKING.correlated_measurements * (each.slow + each.clutter) / each.stated
                 for kind, each in self.noise.items()
             }
             rssi = self.noise.get("rssi")

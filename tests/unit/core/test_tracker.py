@@ -7,6 +7,7 @@ import pytest
 
 from dgorl import Bearing, Displacement, Odometry, Range, Rssi, _core, se2
 from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.tracking.model import Role
 from dgorl.estimator.tracking.priors import Prior
 from tests.support.tracker import NO_PARAMETERS, component_of, model_of, side_by_side, start_tracker
@@ -86,6 +87,16 @@ def test_a_large_innovation_widens_the_noise_of_its_update(sigmas, widening):
     tracker = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, prior, 0.0]), model_of(freedom=4.0))
     expected = 3.0 + sigmas * 0.2 * prior / (prior + widening * noise)
     assert distance_of(tracker.run(component, 0.5), component) == pytest.approx(expected, abs=1e-5)
+
+
+def test_clutter_shortens_a_distance_and_widens_it_in_proportion():
+    component = standing_pair(3.0, 1e-3)
+    model = model_of(is_cluttered=True, clutter_excess=0.02, clutter_sigma=0.03)
+    run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, 100.0, 0.0]), model).run(component, 0.5)
+    assert distance_of(run, component) == pytest.approx(3.0 * np.exp(-0.02), abs=1e-3)
+    along = np.array([0.0, -1.0, 0.0, 0.0, 1.0, 0.0])
+    assert along @ run.graph_state(component)[1] @ along == pytest.approx((0.03 * 3.0) ** 2, rel=0.05)
+    assert Noise(*run.noise()[0]).clutter == pytest.approx((0.03 * 3.0) ** 2)
 
 
 def test_the_branches_of_a_range_have_a_total_probability_of_one():

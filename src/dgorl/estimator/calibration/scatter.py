@@ -37,5 +37,7 @@ def measure_scatter(window: Window, sensors: Sensors) -> dict[str, Noise]:
         )
         white = applied * float(means[last]) / CALIBRATION.clipped_variance_share
         if white > (1 + CALIBRATION.noise_confidence_sigmas * sqrt(3 / last)) ** 2:
-            found[s.kind] = Noise(white, 0.0, float(np.mean(s.sigma**2)) / applied, last)
+            known = sensors.estimated_noise.get(s.kind)
+            clutter = 0.0 if known is None else known.clutter
+            found[s.kind] = Noise(white, 0.0, float(np.mean(s.sigma**2)) / applied, last, clutter)
     return found

@@ -16,6 +16,8 @@ class Noise(NamedTuple):
     """The mean variance that the measurements state."""
     samples: float
     """The effective number of measurements behind this estimate."""
+    clutter: float = 0.0
+    """The mean variance that clutter adds to a range, in m²."""
 
     @property
     def total(self) -> float:

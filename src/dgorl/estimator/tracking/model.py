@@ -52,6 +52,7 @@ class CoreSource(NamedTuple):
     slow: float
     least_slow: float
     link_offset: float
+    starts_cluttered: bool = False
 
 
 class Role(NamedTuple):
@@ -259,7 +260,9 @@ def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int
     # In RSSI, shadowing covers the offset of a link.
     has_offset = kind.name == "range" and team.configuration.calibration is True and not team.is_declared
     offset = team.statistics.link_offset_m**2 if has_offset else 0.0
-    return CoreSource(shift, gain, delay, is_paired, can_be_blocked, *_guess_noise(team, kind, known), offset)
+    is_cluttered = has_offset and known is not None and known.clutter > 0.0
+    noise = _guess_noise(team, kind, known)
+    return CoreSource(shift, gain, delay, is_paired, can_be_blocked, *noise, offset, is_cluttered)
 
 
 def _guess_noise(team: TeamPriors, kind: Kind, known: Noise | None) -> tuple[float, float, float, float]:

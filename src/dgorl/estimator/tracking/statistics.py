@@ -227,6 +227,13 @@ class FilterStatistics:
     partial_jump_share: float = 0.5  # chosen
     partial_jump_sigma_m: float = 1.0  # chosen
     """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""
+    clutter_excess: float = 0.047  # measured
+    clutter_sigma: float = 0.036  # measured
+    """The mean and the standard deviation of the share that clutter adds to a range, as among simulated racks."""
+    clutter_cost: float = 7.0  # chosen
+    """The cost of the start and the end of clutter."""
+    clutter_time_s: float = 120.0  # chosen
+    """The end of clutter is tried once in this time."""
     nlos_report_time_s: float = 0.5  # chosen
     """A radio's reports of NLOS are independent after this time."""
 
