@@ -36,7 +36,7 @@ from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench
 
-RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6", "54e75ec", "e2f85ca")
+RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6", "54e75ec", "e2f85ca", "4ab4ca2")
 PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
 
 DOCUMENTED = {
@@ -136,8 +136,9 @@ def test_the_tags_of_0_5_open_although_their_folder_has_no_version() -> None:
     assert dgorl.open(release / "tags").settings().tags == {"p1"}
 
 
-def test_the_tags_of_0_6_open_whole() -> None:
-    assert not missing_rows(Path(__file__).parent / "e2f85ca", "tags")
+@pytest.mark.parametrize("commit", RELEASES[RELEASES.index("e2f85ca") :])
+def test_the_tags_of_later_releases_open_whole(commit: str) -> None:
+    assert not missing_rows(Path(__file__).parent / commit, "tags")
 
 
 def contains(new: object, old: object) -> bool:
