@@ -46,7 +46,8 @@ def model_of(
 
     ``priors`` holds for each parameter its prior in each class.
     """
-    source = CoreSource(*shared, True, can_be_blocked, 1.0, 1.0, 0.0, 0.0, 1e-12 if is_cluttered else 0.0, is_cluttered)
+    of_link = 1e-12 if is_cluttered else 0.0  # Clutter needs the states of a link's slow error and offset.
+    source = CoreSource(*shared, True, can_be_blocked, 1.0, 1.0, of_link, of_link, of_link, is_cluttered)
     parameters, limits = [CoreParameter(parent, -1, each) for each in priors], ((0, 0), (1.0, 0.15, 0.2))
     statistics = FilterStatistics(**statistics)
     return _core.TrackerModel(statistics, parameters, [source] * sources, classes, (-40.0, 3.0), True, *limits)
