@@ -10,7 +10,7 @@
 # make check           Check style, formatting and types.
 # make docs            Build the manual into out/site. Any warning fails the build.
 # make data            Download and convert the public recordings of real robots.
-# make results         Regenerate both pages of results. DATA=folder adds other recordings;
+# make results         Regenerate the tables of results. DATA=folder adds other recordings;
 #                      ARGS='--only speed' selects parts.
 # make wheel           Build and test a wheel in dist/, which installs on a fleet of such machines without a compiler.
 # make sanitize        Run the tests with a core built with AddressSanitizer and UBSan.

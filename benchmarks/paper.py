@@ -8,11 +8,11 @@ from dataclasses import replace
 import numpy as np
 
 from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, squared_errors, table
-from dgorl import WORLD, Log, Scenario, se2, simulate
+from dgorl import Log, Scenario, simulate
 from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.comparison.experiment.bounds import bound
 from dgorl.comparison.experiment.experiments import available
-from dgorl.comparison.experiment.statistics import bootstrap, ratio, root_ratio
+from dgorl.comparison.experiment.statistics import bootstrap, root_ratio
 from dgorl.evaluation.records import Records
 from dgorl.replay import known_starts
 from dgorl.se2 import Array
@@ -29,7 +29,7 @@ Bound = Mapping[tuple[str, str], Array]
 
 
 def measure(options: Options) -> str:
-    """Return the table of all estimators, and the table of the paper's accuracy claims."""
+    """Return the table of all estimators."""
     seeds = options.seed_range(SEEDS)
     logs = [simulate(options.scenario(KNOWN, seed)) for seed in seeds]
     runs = {name: [run(log, "known", name) for log in logs] for name in NAMES if available(name)}
@@ -42,13 +42,13 @@ def measure(options: Options) -> str:
     rows.append(_row("dgorl", "unknown", unknown, bounds))
     missing = "".join(f" `{name}` is not installed and was not measured." for name in NAMES if not available(name))
     estimators = table(("Estimator", "Initial poses", *SCORE_COLUMNS, "RMSE / bound"), rows)
-    return f"{estimators}\n\n{_claims(runs)}\n\n{describe_seeds(seeds)}{missing}"
+    return f"{estimators}\n\n{describe_seeds(seeds)}{missing}"
 
 
 def _row(name: str, initial: str, runs: Sequence[Records], bounds: Sequence[Bound]) -> list[str]:
     pairs = [pair for records in runs for pair in records.between_robots()]
     sums = [_error_and_bound(records, limit, initial) for records, limit in zip(runs, bounds, strict=True)]
-    return [f"`{name}`", initial, *score(pairs, FIRST_SCORED_S).cells(), _with_interval(sums, root_ratio)]
+    return [f"`{name}`", initial, *score(pairs, FIRST_SCORED_S).cells(), with_interval(sums, root_ratio)]
 
 
 def _bound(log: Log, records: Records, initial: str) -> Bound:
@@ -71,36 +71,7 @@ def _error_and_bound(records: Records, limit: Bound, initial: str) -> Array:
     return sums
 
 
-def _claims(runs: Mapping[str, Sequence[Records]]) -> str:
-    absolute = [(errors.sum(), errors.size) for errors in map(_absolute_errors, runs["dgorl"])]
-    reckoned = [(errors.sum(), errors.size) for errors in map(_absolute_errors, runs["dead-reckoning"])]
-    rows = [
-        ("Mean absolute position error (m)", "4.2", _with_interval(absolute, ratio)),
-        (
-            "The same, relative to the side of the area (%)",
-            "8",
-            _with_interval(absolute, lambda s: 100 * ratio(s) / KNOWN.area),
-        ),
-        ("Mean absolute position error of `dead-reckoning` (m)", "–", _with_interval(reckoned, ratio)),
-    ]
-    for name, claimed in (("trn", "23"), ("split-ci", "–")):
-        sums = [(_total(ours), _total(theirs)) for ours, theirs in zip(runs["dgorl"], runs[name], strict=True)]
-        reduction = _with_interval(sums, lambda s: 100 * (1 - root_ratio(s)), decimals=1)
-        rows.append((f"Reduction of RMSE compared with `{name}` (%)", claimed, reduction))
-    return table(("Claim, with known initial poses", "Paper", "Measured"), rows)
-
-
-def _absolute_errors(records: Records) -> Array:
-    """Return the error of every robot's own position in the world frame, in meters."""
-    views = [records.pairs[ego, WORLD] for ego in records.egos]
-    return np.concatenate([np.hypot(*(se2.inverse(v.pose) - se2.inverse(v.truth))[:, :2].T) for v in views])
-
-
-def _total(records: Records) -> float:
-    return sum(float(squared_errors(pair)[pair.t >= FIRST_SCORED_S].sum()) for pair in records.between_robots())
-
-
-def _with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Array], decimals: int = 2) -> str:
+def with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Array], decimals: int = 2) -> str:
     """Format a statistic of sums over trials, with its 95 % bootstrap interval."""
     sums = np.array(per_trial, dtype=float)
     with np.errstate(invalid="ignore"):

@@ -1,4 +1,4 @@
-"""Measure DGORL and rewrite docs/results.md and benchmarks/RESULTS.md.
+"""Measure DGORL and rewrite the tables of docs/results.md, docs/paper.md and benchmarks/RESULTS.md.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
 """
@@ -18,10 +18,12 @@ from pathlib import Path
 import dgorl
 from benchmarks import (
     active,
+    claims,
     day,
     every_update,
     faults,
     fixes,
+    large_teams,
     live,
     paper,
     population,
@@ -40,6 +42,7 @@ from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
+PAPER_PAGE = PAGE.with_name("paper.md")
 FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
 CHANGELOG = Path(__file__).parents[1] / "CHANGELOG.md"
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
@@ -47,9 +50,11 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "recordings": recordings.measure,
     "teams": teams.measure,
     "population": population.measure,
+    "large": large_teams.measure,
     "smoothing": smoothing.measure,
     "every_update": every_update.measure,
     "paper": paper.measure,
+    "claims": claims.measure,
     "faults": faults.measure,
     "stalls": stalls.measure,
     "shifts": shifts.measure,
@@ -64,10 +69,22 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "speed", "prediction"}
-"""The sections of ``PAGE``. The others are on ``FURTHER_PAGE``."""
+IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "large", "speed", "prediction"}
+PAGE_OF = dict.fromkeys(SECTIONS, FURTHER_PAGE) | dict.fromkeys(IN_MANUAL, PAGE) | {"claims": PAPER_PAGE}
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
-TIMED = {"day", "smoothing", "every_update", "tags", "speed", "prediction", "latency", "memory", "fleet", "reading"}
+TIMED = {
+    "claims",
+    "day",
+    "smoothing",
+    "every_update",
+    "tags",
+    "speed",
+    "prediction",
+    "latency",
+    "memory",
+    "fleet",
+    "reading",
+}
 """The sections whose figures depend on the machine."""
 
 
@@ -95,7 +112,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             elif name == "real" and not given.only and not options.tracks.exists():
                 print(f"The section `real` is not measured: run `make data` to fill {options.tracks}.", file=sys.stderr)
             else:
-                rewrite_section(given.page or (PAGE if name in IN_MANUAL else FURTHER_PAGE), name, options)
+                rewrite_section(given.page or PAGE_OF[name], name, options)
     except (dgorl.DgorlError, OSError) as error:
         sys.exit(f"error: {error}")
 

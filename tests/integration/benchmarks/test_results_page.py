@@ -29,16 +29,14 @@ def pair() -> PairRecord:
 
 @pytest.fixture
 def page(tmp_path: Path) -> Path:
-    (tmp_path / "results.md").write_text(results.PAGE.read_text() + results.FURTHER_PAGE.read_text())
+    (tmp_path / "results.md").write_text("".join(each.read_text() for each in sorted(set(results.PAGE_OF.values()))))
     return tmp_path / "results.md"
 
 
 def test_each_section_stands_once_on_its_own_page() -> None:
-    manual, further = (
-        re.findall(r"begin generated: (\w+)", p.read_text()) for p in (results.PAGE, results.FURTHER_PAGE)
-    )
-    assert sorted(manual + further) == sorted(results.SECTIONS)
-    assert set(manual) == results.IN_MANUAL
+    pages = set(results.PAGE_OF.values())
+    marked = [(name, page) for page in pages for name in re.findall(r"begin generated: (\w+)", page.read_text())]
+    assert sorted(marked) == sorted(results.PAGE_OF.items())
 
 
 def test_the_figures_of_the_readme_stand_in_the_tables_that_it_links() -> None:
@@ -86,7 +84,7 @@ def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("section", ["teams", "population", "paper", "faults", "tags"])
+@pytest.mark.parametrize("section", ["teams", "population", "large", "paper", "claims", "faults", "tags"])
 def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
