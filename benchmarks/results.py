@@ -70,7 +70,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "reading": reading.measure,
 }
 IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "large", "speed", "prediction"}
-PAGE_OF = dict.fromkeys(SECTIONS, FURTHER_PAGE) | dict.fromkeys(IN_MANUAL, PAGE) | {"claims": PAPER_PAGE}
+"""The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {
     "claims",
@@ -112,9 +112,16 @@ def main(arguments: Sequence[str] | None = None) -> None:
             elif name == "real" and not given.only and not options.tracks.exists():
                 print(f"The section `real` is not measured: run `make data` to fill {options.tracks}.", file=sys.stderr)
             else:
-                rewrite_section(given.page or PAGE_OF[name], name, options)
+                rewrite_section(given.page or page_of(name), name, options)
     except (dgorl.DgorlError, OSError) as error:
         sys.exit(f"error: {error}")
+
+
+def page_of(name: str) -> Path:
+    """Return the page on which a section stands."""
+    if name == "claims":
+        return PAPER_PAGE
+    return PAGE if name in IN_MANUAL else FURTHER_PAGE
 
 
 def rewrite_section(page: Path, name: str, options: Options) -> None:

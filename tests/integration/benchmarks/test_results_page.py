@@ -15,6 +15,8 @@ from dgorl import Scenario, Status, simulate
 from dgorl.evaluation.records import PairRecord
 from dgorl.logs.writer import write_folder
 
+PAGES = results.PAGE, results.PAPER_PAGE, results.FURTHER_PAGE
+
 
 @pytest.fixture
 def pair() -> PairRecord:
@@ -29,14 +31,13 @@ def pair() -> PairRecord:
 
 @pytest.fixture
 def page(tmp_path: Path) -> Path:
-    (tmp_path / "results.md").write_text("".join(each.read_text() for each in sorted(set(results.PAGE_OF.values()))))
+    (tmp_path / "results.md").write_text("".join(each.read_text() for each in PAGES))
     return tmp_path / "results.md"
 
 
 def test_each_section_stands_once_on_its_own_page() -> None:
-    pages = set(results.PAGE_OF.values())
-    marked = [(name, page) for page in pages for name in re.findall(r"begin generated: (\w+)", page.read_text())]
-    assert sorted(marked) == sorted(results.PAGE_OF.items())
+    marked = [(name, page) for page in PAGES for name in re.findall(r"begin generated: (\w+)", page.read_text())]
+    assert sorted(marked) == [(name, results.page_of(name)) for name in sorted(results.SECTIONS)]
 
 
 def test_the_figures_of_the_readme_stand_in_the_tables_that_it_links() -> None:
