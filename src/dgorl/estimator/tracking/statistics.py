@@ -227,8 +227,8 @@ class FilterStatistics:
     partial_jump_share: float = 0.5  # chosen
     partial_jump_sigma_m: float = 1.0  # chosen
     """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""
-    clutter_excess: float = 0.047  # measured
-    clutter_sigma: float = 0.036  # measured
+    clutter_excess: float = 0.047  # chosen
+    clutter_sigma: float = 0.036  # chosen
     """The mean and the standard deviation of the share that clutter adds to a range, as among simulated racks."""
     clutter_cost: float = 7.0  # chosen
     """The cost of the start and the end of clutter."""
