@@ -45,7 +45,7 @@ def test_a_robot_locates_nobody_in_the_update_in_which_its_odometry_ends_with_an
 @pytest.mark.slow
 @pytest.mark.parametrize(("robots", "seed"), [(3, 0)])
 def test_kidnapped_robot_is_detected_and_relocalized(robots, seed):
-    """Its pose is right long before it must be located. For 60 s its ellipse allows for a fault that lasts."""
+    """Its ellipse is widened for 60 s, in case the fault lasts. It need not be located before that time is over."""
     log = simulated(
         robots=robots, steps=270, area=15.0, sensors=("range",), teleport=f"r2@{KIDNAPPED_AT:g}:10", seed=seed
     )  # fmt: skip
