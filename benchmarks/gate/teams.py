@@ -14,6 +14,7 @@ from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
 DURATION_S, MOST_ROBOTS = 80.0, 4
 """Most families are this short and small, so that more teams fit into the gate's time."""
 LARGE_TEAMS = (8, 12, 10, 20)
+ERRANDS_S = 120.0
 SHIFT_S = 360.0
 SHIFT_AREA_M = 110.0
 """On a larger site, robots would not return from a distant errand within so short a shift."""
@@ -150,6 +151,13 @@ def _shift(number: int) -> Log:
     return simulate(replace(scenario, area=area, robots=robots, switched_off=min(scenario.switched_off, robots)))
 
 
+def _cluttered(number: int) -> Log:
+    """Simulate errands among rows of racks. The shifts have too few warehouses for a significant result."""
+    steps = round(ERRANDS_S / shifts.TEAM.period)
+    scenario = replace(shifts.SITES["warehouse"], robots=MOST_ROBOTS, steps=steps, parked=3.0)
+    return simulate(replace(scenario, seed=number, gyro=number % 2 == 0))
+
+
 FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "random": lambda number: draw_team(number).simulate(),
     "convoy": _convoy,
@@ -164,6 +172,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "stalled": _stalled,
     "large": _large,
     "shift": _shift,
+    "clutter": _cluttered,
 }
 
 
@@ -174,6 +183,7 @@ def _alternating(family: str, first: int, count: int) -> list[GateTeam]:
 TEAMS = (
     *_alternating("large", 0, 4),  # The slowest teams come first, so that all processes finish together.
     *_alternating("shift", 1800, 9),
+    *(GateTeam("clutter", number, "known") for number in range(2000, 2016)),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
     *(GateTeam("random", number, "known") for number in (26, 40, 42, 47, 58, 65, 74)),
