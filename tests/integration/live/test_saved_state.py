@@ -160,6 +160,27 @@ def test_the_calibration_outlasts_a_night_unless_its_settings_change(tmp_path, s
     reload(lab, settings)
     lab.run(160.0)
     assert speed_scale() == pytest.approx(learned if is_kept else 1.0, abs=0.005)
+    shut_down(lab, "r3")
+    assert ("range" in contents(tmp_path / "r3.journal").runs[-1].run.state.noise) == is_kept
+
+
+@pytest.mark.parametrize("clutter", [0.0, 0.1])
+def test_a_restored_track_assumes_clutter_if_the_saved_one_did(clutter):
+    log = errand_log([[circles(k, 50)] for k in range(3)])
+    settings = log.settings({"history": 20, "window": 10})
+    earlier = dgorl.Localizer("r1", settings)
+    later = dgorl.Localizer("r1", settings)
+    for measurement in log.measurements:
+        earlier.add(measurement)
+        later.add(measurement)
+    for now in np.arange(2.0, 45.0, 5.0):
+        earlier.update(now)
+    state = earlier.team.save()
+    noise = state.noise["range"]._replace(clutter=clutter)
+    later.team.restore(replace(state, noise={"range": noise}), 47.0)
+    later.update(47.0)
+    (track,) = later.team.checkpoint.tracks
+    assert (track.noise["range"].clutter > 0.0) == (clutter > 0.0)
 
 
 def test_a_dock_that_its_robot_has_left_holds_the_world_after_a_reload(tmp_path):

@@ -62,7 +62,7 @@ def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Check
     # Sensors hardly drift while they are switched off, so the calibration counts as new.
     learned = {robot: Learned(stamp, _as_calibration(robot, own)) for robot, own in state.calibration.items()}
     jumps = {(a, b): count + 1 for a, b, count in state.jumps}
-    checkpoint = Checkpoint(stamp, learned=learned, jumps=jumps, distrusted=dict(state.distrusted))
+    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, distrusted=dict(state.distrusted))
     step = Step.at(checkpoint.applied_to(view), stamp)
     failures = Failures()
     tracks = []

@@ -15,7 +15,7 @@ from dgorl.se2 import Array
 
 
 def save_state(checkpoint: Checkpoint, view: MeasurementView, began: float, *, has_fixes: bool) -> SavedState:
-    """Return the poses, the calibration and the counters of jumps, which rest on data from ``began`` seconds on."""
+    """Return the poses, calibration, noise and counters of jumps, which rest on data from ``began`` seconds on."""
     components = [_save_track(track, checkpoint, view) for track in checkpoint.tracks]
     learned = dict(checkpoint.learned)
     for track, component in zip(checkpoint.tracks, components, strict=True):
@@ -27,8 +27,16 @@ def save_state(checkpoint: Checkpoint, view: MeasurementView, began: float, *, h
         if (own := each.of_robot(robot))
     }
     jumps = tuple((a, b, count) for (a, b), count in sorted(checkpoint.jumps.items()))
-    distrusted = tuple(sorted(checkpoint.distrusted.items()))
-    return SavedState(checkpoint.stamp, began, tuple(components), calibration, jumps, has_fixes, distrusted=distrusted)
+    return SavedState(
+        checkpoint.stamp,
+        began,
+        tuple(components),
+        calibration,
+        jumps,
+        has_fixes,
+        distrusted=tuple(sorted(checkpoint.distrusted.items())),
+        noise=checkpoint.noise,
+    )
 
 
 def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> SavedComponent:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
+from dgorl.estimator.sensors.noise import Noise
 from dgorl.se2 import Array
 
 
@@ -66,6 +67,8 @@ class SavedState:
     """Whether the poses were estimated with other settings of the sensors."""
     distrusted: tuple[tuple[str, float], ...] = ()
     """See ``Checkpoint.distrusted``."""
+    noise: Mapping[str, Noise] = field(default_factory=dict)
+    """See ``Checkpoint.noise``. Poses that were estimated in clutter would contradict the ranges without it."""
 
     @property
     def members(self) -> list[SavedMember]:

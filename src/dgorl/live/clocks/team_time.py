@@ -93,11 +93,11 @@ class ClockedTeam:
     def save(self) -> SavedState | None:
         """Return only the calibration. The next run may have another team time, in which no pose could be placed."""
         state = self._team.save()
-        return state and SavedState(-LARGEST, -LARGEST, (), state.calibration, ())
+        return state and _keep_sensors(state)
 
     def restore(self, state: SavedState, now: float) -> None:
         """Continue from a saved calibration, as soon as the team time is known."""
-        self._saved = self._unrestored = SavedState(-LARGEST, -LARGEST, (), state.calibration, ())
+        self._saved = self._unrestored = _keep_sensors(state)
 
     def team_now(self, robot: str, epoch: int, local_now: float) -> float | None:
         """Convert the current time of a robot's clock to team time, or return None if it is not synchronized."""
@@ -307,3 +307,8 @@ def _changed(before: list[Piece], after: list[Piece]) -> bool:
 
 def _begin(m: Measurement) -> float:
     return m.start if isinstance(m, Odometry | Displacement) else m.stamp
+
+
+def _keep_sensors(state: SavedState) -> SavedState:
+    """Return the part of a state that does not depend on the team time."""
+    return SavedState(-LARGEST, -LARGEST, (), state.calibration, (), noise=state.noise)

@@ -30,7 +30,7 @@ def carry_over(saved: Run | None, run: Run) -> SavedState | None:
         jumps=tuple(each for each in saved.state.jumps if replaced.isdisjoint(each[:2])),
     )
     if _select_sensors(old, replaced) != _select_sensors(new, replaced):  # A calibration is relative to the settings.
-        state = replace(state, calibration={}, has_other_sensors=True)
+        state = replace(state, calibration={}, noise={}, has_other_sensors=True)
     if any(old.get(name) != new.get(name) for name in _OF_SITE) or not set(run.starts) <= set(saved.starts):
         state = replace(state, components=())
     return state
