@@ -6,7 +6,7 @@ import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
@@ -160,7 +160,7 @@ class _Reader:
         self._check_version()
         for key in self._data:
             if key not in KEYS:
-                raise self._error(key, f"unknown key {quoted(key)}{suggest_setting(key, KEYS) or self._key_list()}")
+                raise self._error(key, f"unknown key {quoted(key)}{self._suggest_key(key)}")
         robots = self._robots()
         configuration = self._configuration(robots)
         epochs = {name: self._times(name, value) for name, value in self._by_robot("epochs").items()}
@@ -173,8 +173,10 @@ class _Reader:
         return TeamYaml(robots, epochs, start, self._start_stamp(start), configuration, self._lines, carried)
 
     @staticmethod
-    def _key_list() -> str:
-        return f"; the keys are {', '.join(KEYS)}"
+    def _suggest_key(key: str) -> str:
+        if any(key == setting.name for setting in fields(Configuration)):
+            return "; a log's team file cannot hold this setting, so move it to a file that you pass with --config"
+        return suggest_setting(key, KEYS) or f"; the keys are {', '.join(KEYS)}"
 
     def _error(self, key: str, what: str) -> LogError:
         return LogError(self._path, self._lines.get(key), what)

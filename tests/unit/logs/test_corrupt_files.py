@@ -145,6 +145,7 @@ def test_odometry_intervals(tmp_path: Path, new: str, message: str) -> None:
         ("robots: [r1, r2]\nradio:\n  width: 0\n", ": ", "kernel widths must be positive"),
         ("robots: [r1, r2]\nmotion:\n  linear_scale: 0\n", ":2: ", "motion scales must be positive"),
         ("robots: [r1, r2]\nwindow: 30\n", ":2: ", "unknown key `window`"),
+        ("robots: [r1, r2]\noptimize: every_update\n", ":2: ", "move it to a file that you pass with --config"),
     ],
 )
 def test_team(tmp_path: Path, text: str, location: str, message: str) -> None:
