@@ -86,7 +86,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ReasonCode.UNCONFIRMED: ("one pose fits the measurements, but it is not confirmed yet", ""),
     ReasonCode.INCONSISTENT: (
         "inconsistent: {robot} does not move as its odometry reports, or its measurements are wrong",
-        "check the odometry and the radio of {robot} with `dgorl doctor`; it is located again once its recent data fits",
+        "check the odometry and radio of {robot} with `dgorl doctor`; it is located again once its recent data fits",
     ),
     ReasonCode.SUSPECTED: (
         "inconsistent: {robot} is set aside, because its latest measurements contradict its odometry",
