@@ -199,7 +199,9 @@ def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.Mo
     monkeypatch.setattr(search.Search, "_try", lambda self, due, top: tried.extend(due) or attempt(self, due, top))
     blocked = change(Range, None, range=lambda m: m.range + 1.2 * ((m.stamp + 7 * int(m.peer[1])) % 20 < 2.5))
     report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
-    assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK]
+    # An eighth of the ranges is blocked, which the doctor must report as a note.
+    assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK, Level.NOTE]
+    assert_names(report.remarks[-1].what, "<12.5> % of the ranges look blocked")
     assert {repair.when for repair in tried} == {When.ALWAYS}
 
 

@@ -208,12 +208,14 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     least = TUNING.suspicion_gains_per_range[overall_grade(search.fits) not in HEALTHY]
     suspicions = [m for m in search.mistakes if not is_proved and m.gain_per_range >= least]
     is_misfit = grade >= Grade.DOUBTFUL or bool(suspicions)
-    culprit = search.find_culprit(fits, change) if is_misfit else None
+    # The model of NLOS explains nearly any error, so a robot does not fit if only its ranges are mostly blocked.
+    is_excused = least_clear_share(fits) < TUNING.least_clear_share
+    culprit = search.find_culprit(fits, change) if is_misfit or is_excused else None
     for trial in suspicions:
         if culprit is None or culprit in trial.repair.robots:
             advice = "this repair helps, but the data still do not fit as a healthy team's do, so it is not written"
             yield warning(AREA, f"it is possible that {trial.verdict.what}", advice)
-    if not is_misfit:
+    if not is_misfit and culprit is None:
         is_named = any(mistake.verdict.is_approximate for mistake in search.mistakes)
         condition = " if that is corrected" if is_named else " after the repair"
         yield ok(AREA, f"the ranges fit the odometry{condition * is_proved}")
