@@ -20,7 +20,8 @@ class Partner:
     def __init__(self, domain: int | None = None) -> None:
         self._context = rclpy.Context()
         self._context.init(args=[], domain_id=domain)
-        self.node = rclpy.create_node("partner", context=self._context)
+        # Nodes of one name in one process would share a publisher of /rosout, which outlives its node.
+        self.node = rclpy.create_node("partner", context=self._context, enable_rosout=False)
         self._executor, self._is_closed = SingleThreadedExecutor(context=self._context), False
         self._executor.add_node(self.node)
         self._thread = threading.Thread(target=self._spin)
