@@ -1,4 +1,4 @@
-"""Latency, CPU time and memory of a live agent, and whether a fleet keeps up with a recording played fast."""
+"""Latency, CPU time and memory of a live agent, and whether a fleet keeps up with a recording."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ MEMORY_CASES = (
 """The description, the scenario, the update period in seconds, and the network polls per second of each run."""
 MEMORY_SHARES = (0.1, 0.25, 0.5, 0.75, 1.0)
 POLLS_PER_SECOND = 32
-FLEET_RECORDING, FLEET_RATE = "mrclam6", 3.0
+FLEET_RECORDING = "mrclam6"
 EGO = "r1"
 
 
@@ -88,7 +88,7 @@ def measure_fleet(options: Options) -> str:
     log = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= end))
     with tempfile.TemporaryDirectory() as folder:
         substep = fleets.recommended_substep(log)
-        fleet = fleets.Fleet(log, log.settings(), Path(folder), rate=FLEET_RATE, faults=BAD_LINK, substep=substep)
+        fleet = fleets.Fleet(log, log.settings(), Path(folder), faults=BAD_LINK, substep=substep)
         fleets.run(fleet)
         reports = results.reports_of(fleet)
         exits = [json.loads(fleet.messages(robot).read_text("utf-8").splitlines()[-1]) for robot in log.robots]
