@@ -8,12 +8,15 @@ from itertools import pairwise
 from math import ceil, floor, inf
 from typing import NamedTuple
 
+import numpy as np
+
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.graph.component import PoseSequence
 from dgorl.estimator.sensors.accidents import Accidents
+from dgorl.estimator.sensors.models import Calibration, Parameter
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -89,7 +92,7 @@ class CausalRun:
     def __init__(self) -> None:
         self.last = Checkpoint(-inf)
         self.calibrated = self.last
-        """The newest checkpoint that had a component, and so the best calibration of the replay."""
+        """The newest checkpoint that had a component, and so the final calibration of the replay."""
         self.accidents: Accidents = {}
         self.unconfirmed: dict[float, set[str]] = {}
         """The robots that were off, or restarted and not confirmed yet, by the time of each checkpoint that has any."""
@@ -97,6 +100,7 @@ class CausalRun:
         self._hypotheses: list[tuple[float, _Sequences]] = []
         self._faults: dict[SegmentKey, list[Fault]] = {}
         self._inconsistent_since: dict[SegmentKey, float] = {}
+        self._parameter_values: dict[Parameter, list[float]] = {}
         self._fixes = AcceptedFixes()
         self._linked: list[frozenset[SegmentKey]] = []
 
@@ -123,7 +127,24 @@ class CausalRun:
             self.unconfirmed[stamp] = unconfirmed
         self.last, self.accidents = checkpoint, checkpoint.accidents_after(self.accidents)
         if checkpoint.components or not self.calibrated.components:
-            self.calibrated = checkpoint
+            self._note_calibration(checkpoint)
+
+    def _note_calibration(self, checkpoint: Checkpoint) -> None:
+        self.calibrated = checkpoint
+        calibration = checkpoint.calibration
+        for parameter, value in zip(calibration.parameters, calibration.values.tolist(), strict=True):
+            self._parameter_values.setdefault(parameter, []).append(value)
+
+    def find_typical_calibration(self) -> Calibration:
+        """Return the final calibration, with each value replaced by the median of the later half of its estimates.
+
+        The tracker lets the calibration change, so its final values may fit only the end of a long log. The earlier
+        half is left out, because the estimates begin at the prior.
+        """
+        final = self.calibrated.calibration
+        histories = (self._parameter_values[parameter] for parameter in final.parameters)
+        medians = np.array([np.median(values[len(values) // 2 :]) for values in histories])
+        return final.with_values(final.parameters, medians)
 
     def _forget(self, keys: frozenset[SegmentKey], since: float) -> None:
         """Drop the poses and faults of segments from ``since`` seconds on, because that solution was wrong."""

@@ -229,7 +229,8 @@ class Smoother:
         priors = Priors(configuration, provenance, known)
         # A replay can mistake unrecognized NLOS for noise, and so wide a kernel would never recognize it.
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
-        sensors = Sensors(known.calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
+        calibration = self._causal.find_typical_calibration()
+        sensors = Sensors(calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
         sensors = replace(sensors, accidents=self._causal.accidents)
         builders = [GraphBuilder(view, group) for group in self._causal.groups(view)]
         guesses = [(builder, find_initial_guess(view.with_sensors(sensors), builder)) for builder in builders]
