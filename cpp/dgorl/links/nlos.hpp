@@ -1,4 +1,4 @@
-// What an obstacle does to a range. All models of NLOS share these values.
+// What an obstacle does to a range. The tracker takes the size of a new excess from its statistics instead.
 #pragma once
 
 #include <algorithm>
