@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Set
-from itertools import chain
+from dataclasses import replace
 
+from dgorl.estimator.challenges.outcome import displace
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.sensors.gyro import after_breaks
 from dgorl.estimator.store.segments import SegmentKey
@@ -18,14 +19,23 @@ def find_disowned(view: MeasurementView, now: float) -> set[SegmentKey]:
 
 
 def without_disowned(checkpoint: Checkpoint, disowned: Set[SegmentKey]) -> Checkpoint:
-    """Return a checkpoint without everything that was estimated from these segments.
+    """Return a checkpoint without the poses that rest on these segments, and without their robots' calibration.
 
     Known initial poses cannot be found again, so their component only loses the segments.
     """
-    used = [each.segments for each in checkpoint.components], [each.segments for each in checkpoint.hypothesis_sets]
-    if all(map(disowned.isdisjoint, chain(*used))):
+    estimates = (*checkpoint.components, *checkpoint.hypothesis_sets, *(each.component for each in checkpoint.alone))
+    robots = {key.robot for each in estimates for key in each.segments if key in disowned}
+    if not robots:
         return checkpoint
-    kept = (each for each in checkpoint.tracks if each.component.has_world or disowned.isdisjoint(each.members))
-    tracks = tuple(filter(None, (each.without(disowned) for each in kept)))
-    sets = tuple(each for each in checkpoint.hypothesis_sets if disowned.isdisjoint(each.segments))
-    return Checkpoint(checkpoint.stamp, tracks, sets, members=checkpoint.members, jumps=checkpoint.jumps)
+    for track in checkpoint.tracks:
+        members = set(track.component.segments)
+        if bent := members & disowned:
+            checkpoint = displace(checkpoint, track, bent if track.component.has_world else members)
+    sound = [each for each in checkpoint.calibration.parameters if robots.isdisjoint(each.robots)]
+    return replace(
+        checkpoint,
+        hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if disowned.isdisjoint(each.segments)),
+        alone=tuple(each for each in checkpoint.alone if disowned.isdisjoint(each.members)),
+        calibration=checkpoint.calibration.marginal(sound),
+        learned={robot: each for robot, each in checkpoint.learned.items() if robot not in robots},
+    )
