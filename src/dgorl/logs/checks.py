@@ -10,14 +10,12 @@ from functools import cache
 from math import inf
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.sensors.gyro import GyroFusion
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.gyro import GyroFusion, build_context
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Fix, Measurement, Movement, Odometry, Range, YawRate, known_at
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import find_fixes_in_degrees
-from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import base_class
 from dgorl.sensing.mirrored_bearings import mirrored_bearings
 from dgorl.sensing.nlos_flags import without_stuck_flags
@@ -73,7 +71,7 @@ def _with_checked_gyros(
     corrected = in_order(corrector.apply_all(measurements)) if configuration.corrections else measurements
     team = cache(lambda: CollectedData(configuration, corrected))
     fusions = {
-        robot: GyroFusion(Context(motion_settings(configuration, robot), team, robot in assumed_mountings))
+        robot: GyroFusion(build_context(configuration, robot, team, is_mounting_assumed=robot in assumed_mountings))
         for robot in sorted({m.robot for m in measurements if isinstance(m, YawRate)})
     }
     scales = {robot: [(-inf, 1.0)] for robot in fusions}

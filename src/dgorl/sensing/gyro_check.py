@@ -84,12 +84,18 @@ class Context:
     """What the check knows about a robot besides its own measurements.
 
     ``team`` provides the ranges, if there are any. ``is_mounting_assumed`` says that nothing showed which way is up
-    for the gyro, which makes it the likelier cause of a wrong sign.
+    for the gyro, which makes it the likelier cause of a wrong sign. ``presumed_scale`` is the factor in
+    ``motion.angular_scale`` that only the odometry type suggests. The robot's driver may have applied it already.
     """
 
     motion: Motion = Motion()  # noqa: RUF009
     team: Callable[[], TeamData] | None = None
     is_mounting_assumed: bool = False
+    presumed_scale: float = 1.0
+
+    def explains(self, ratio: float, tolerance: float) -> bool:
+        """Return whether sound sensors have this ratio of the gyro's turn to the wheels', within a fraction."""
+        return any(abs(ratio / sound - 1) < tolerance for sound in (1.0, self.presumed_scale))
 
 
 class Window(NamedTuple):
@@ -97,7 +103,7 @@ class Window(NamedTuple):
 
     ``chord`` is the displacement along the mean heading as x + iy in meters. ``wheels`` is the turn that the odometry
     reported, and ``used`` the one that was passed on. ``gyro`` is the turn in the gyro's own unit, or None if it
-    missed a part of the window.
+    missed a part of the window. Without the gyro, the wheels' turn is multiplied by ``presumed_scale``.
     """
 
     start: float
@@ -106,16 +112,19 @@ class Window(NamedTuple):
     wheels: float
     gyro: float | None
     used: float
+    presumed_scale: float = 1.0
 
     def joined(self, later: Window) -> Window:
         """Return the motion of this window and the next one together."""
         gyro = None if self.gyro is None or later.gyro is None else self.gyro + later.gyro
         sums = self.chord + later.chord, self.wheels + later.wheels, gyro, self.used + later.used
-        return Window(self.start, later.end, *sums)
+        return Window(self.start, later.end, *sums, self.presumed_scale)
 
     def at_scale(self, scale: float) -> Window:
         """Return the window as it is with the gyro multiplied by ``scale``, or without the gyro if that is 0."""
-        return self._replace(used=scale * self.gyro if scale and self.gyro is not None else self.wheels)
+        if scale and self.gyro is not None:
+            return self._replace(used=scale * self.gyro)
+        return self._replace(used=self.presumed_scale * self.wheels)
 
 
 class GyroCheck(NamedTuple):
@@ -153,10 +162,11 @@ class GyroCheck(NamedTuple):
             check = check._replace(has_turned=check.scale != 0)
         if check.settled is not None and _is_near(ratio, check.settled, check.scale):
             return check._replace(disputed=None)
-        if abs(ratio - 1) < CHECK.agreement:
+        if context.explains(ratio, CHECK.agreement):
             was_slip = check.disputed is not None and window.end - check.disputed[1] < CHECK.patience_s
             since = check.disputed[0] if check.disputed and was_slip else recent[0].start
-            return check._choosing(1.0, since)._replace(ratio=1.0, settled=1.0, disputed=None, is_witnessed=False)
+            sound = 1.0 if abs(ratio - 1) < CHECK.agreement else context.presumed_scale
+            return check._choosing(1.0, since)._replace(ratio=sound, settled=sound, disputed=None, is_witnessed=False)
         if check.disputed is None:
             check = check._replace(disputed=(check._onset(recent), window.end), is_witnessed=False)
         if is_noisy and check.has_turned and check.scale and (check.scale == 1.0 or check.settled is not None):
@@ -168,7 +178,7 @@ class GyroCheck(NamedTuple):
         return check._in_dispute(robot, context, ratio)
 
     def _rests(self, window: Window) -> bool:
-        return abs(self.scale * (window.gyro or 0.0)) < CHECK.wheel_ratios[0] * abs(window.wheels)
+        return abs(self.scale * (window.gyro or 0.0)) < CHECK.wheel_ratios[0] * abs(window.at_scale(0.0).used)
 
     def _find_rest(self) -> list[Window]:
         """Return the windows of the disagreement in which the gyro rested, if these hold most of the wheels' turns."""
@@ -227,7 +237,7 @@ class GyroCheck(NamedTuple):
         if not self._may_ask(context):
             return check
         scales = list(dict.fromkeys([check.scale, 1.0, likeliest, *([-likeliest] if ratio < 0 else [])]))
-        if not any(abs(scale * ratio - 1) < CHECK.full_scale_tolerance for scale in scales if scale != 1.0):
+        if not any(context.explains(scale * ratio, CHECK.full_scale_tolerance) for scale in scales if scale != 1.0):
             scales = list(dict.fromkeys([*scales, 0.0]))
         paths = [[w.at_scale(scale) if w.start >= onset else w for w in self.windows] for scale in scales]
         best, is_beaten = self._ask(robot, context, paths)
@@ -332,7 +342,7 @@ def _likeliest_scale(ratio: float, trusted: float, windows: Sequence[Window], co
     trusted = trusted or 1.0
     if _may_slide(windows, trusted):
         return trusted
-    if CHECK.wheel_ratios[0] <= abs(ratio * trusted) <= CHECK.wheel_ratios[1]:
+    if context.presumed_scale * CHECK.wheel_ratios[0] <= abs(ratio * trusted) <= CHECK.wheel_ratios[1]:
         return -trusted if ratio * trusted < 0 and context.is_mounting_assumed else trusted
     if not ratio:
         return 0.0
@@ -342,8 +352,9 @@ def _likeliest_scale(ratio: float, trusted: float, windows: Sequence[Window], co
         return trusted  # No robot keeps turning this fast, so the unit of the odometry is wrong.
     if CHECK.degree_ratios[0] < abs(ratio) < CHECK.degree_ratios[1]:
         return copysign(PER_DEGREE, ratio)
-    for scale in (2.0 ** min(max(-round(log2(abs(ratio))), -4), 4), degrees(1.0)):
-        if abs(scale * abs(ratio) - 1) < CHECK.full_scale_tolerance and _is_clean(windows):
+    powers = (round(log2(sound / abs(ratio))) for sound in (context.presumed_scale, 1.0))
+    for scale in (*(2.0 ** min(max(power, -4), 4) for power in powers), degrees(1.0)):
+        if context.explains(scale * abs(ratio), CHECK.full_scale_tolerance) and _is_clean(windows):
             return copysign(scale, ratio)
     # A tilt only shrinks a gyro's turns, whereas a wrong wheel radius can shrink the odometry's by any factor.
     return trusted if 1 < abs(ratio * trusted) < CHECK.degree_ratios[0] else 0.0

@@ -96,6 +96,29 @@ def test_a_good_gyro_is_kept_beside_faulty_wheels(wheels: Change, words: list[st
     assert all(text in fault.what for text, fault in zip(words, log.faults, strict=True))
 
 
+def checked_as_skid_steering(found: tuple[Measurement, ...]) -> Log:
+    configuration = Configuration(odometry={"r1": "skid_steer"})
+    return with_checked_sensors(Log(Path("made"), ROBOTS, found), configuration)[0]
+
+
+@pytest.mark.parametrize("true_per_reported", [0.45, 0.6, 0.85, 1.0, 1.1, 1.2, 1.3])
+def test_skid_steering_keeps_a_good_gyro_whether_or_not_its_driver_corrects_the_skid(true_per_reported: float) -> None:
+    found = measurements(wheels=lambda rates: rates / true_per_reported)
+    log = checked_as_skid_steering(found)
+    assert log.faults == ()
+    assert log.measurements == found
+
+
+@pytest.mark.parametrize("true_per_reported", [0.6, 1.0])
+@pytest.mark.parametrize(
+    ("gyro", "words"),
+    [(np.negative, "is upside down"), (np.degrees, "reports deg/s"), (lambda rates: 4 * rates, "multiplied by 0.25")],
+)
+def test_skid_steering_does_not_hide_a_faulty_gyro(true_per_reported: float, gyro: Change, words: str) -> None:
+    (fault,) = checked_as_skid_steering(measurements(gyro, wheels=lambda rates: rates / true_per_reported)).faults
+    assert words in fault.what
+
+
 @pytest.mark.parametrize("has_ranges", [True, False])
 @pytest.mark.parametrize("seconds", [8.0, 30.0])
 def test_a_good_gyro_is_kept_while_the_wheels_of_a_stalled_robot_turn(seconds: float, has_ranges: bool) -> None:

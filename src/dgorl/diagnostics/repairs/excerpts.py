@@ -16,8 +16,7 @@ import numpy as np
 from dgorl.configuration import Configuration, Correction, SensorName
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry
 from dgorl.diagnostics.repairs.tuning import TUNING
-from dgorl.estimator.sensors.gyro import GYRO, GyroFusion
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.gyro import GYRO, GyroFusion, build_context
 from dgorl.measurements import Measurement, Movement, Odometry, Range, YawRate, known_at
 from dgorl.se2 import Array
 from dgorl.sensing.corrections import Corrector, first_stamp, shift_time
@@ -102,7 +101,7 @@ class Window:
         for robot in robots:
             key = robot, low, high, *(r for r in rules if r.robot in (None, robot) and r.sensors != ("range",))
             if key not in self._fused:
-                self._fused[key] = _fuse_gyro(raw(robot), Context(motion_settings(streams.configuration, robot), team))
+                self._fused[key] = _fuse_gyro(raw(robot), build_context(streams.configuration, robot, team))
             steps, rested_at[robot] = self._fused[key]
             others += steps
         return Excerpt(start, end, others, ranges, rested_at)

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import cmath
 from bisect import bisect_left, bisect_right, insort
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from itertools import accumulate
 from math import inf, pi, remainder, tau
 from typing import NamedTuple
 
-from dgorl.configuration import Motion
+from dgorl.configuration import Configuration, Motion
+from dgorl.estimator.sensors.odometry import motion_settings, presumed_turn_scale
 from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.estimator.tracking.statistics import STATISTICS
@@ -21,6 +23,7 @@ from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movemen
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
 from dgorl.sensing.stuck_gyro import GyroRun
+from dgorl.sensing.witness import TeamData
 
 
 @dataclass(frozen=True)
@@ -156,6 +159,14 @@ class GyroMemory:
         return state._replace(bias=self.bias, scale=self.scale, check=check._replace(is_witnessed=self.is_witnessed))
 
 
+def build_context(
+    configuration: Configuration, robot: str, team: Callable[[], TeamData] | None, *, is_mounting_assumed: bool = False
+) -> Context:
+    """Return what the checks of a robot's gyro know about it."""
+    motion = motion_settings(configuration, robot)
+    return Context(motion, team, is_mounting_assumed, presumed_turn_scale(configuration, robot))
+
+
 class GyroFusion:
     """Checks one robot's yaw rates and fuses them into its odometry.
 
@@ -207,7 +218,7 @@ def fuse_odometry(
     rate, missed = None, 0.0
     if raw is not None:
         own = samples[bisect_left(samples, (start,)) : bisect_left(samples, (end,))]
-        state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context.motion)
+        state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context)
         if not state.run.is_stuck:
             state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
     if not state.check.scale or abs(rate or 0.0) > GYRO.impossible_rate * context.motion.maximum_turn_rate:
@@ -222,7 +233,7 @@ def fuse_odometry(
 
 
 def _watch_for_repeats(
-    odometry: Movement, samples: list[tuple[float, float]], rate: float, state: GyroState, motion: Motion
+    odometry: Movement, samples: list[tuple[float, float]], rate: float, state: GyroState, context: Context
 ) -> tuple[GyroState, float]:
     """Follow the runs of equal samples. Also return the turn in radians that a newly stuck gyro missed before."""
     run, duration, turn = state.run.extended(samples), odometry.end - odometry.start, _turn(odometry)
@@ -231,7 +242,10 @@ def _watch_for_repeats(
         return state._replace(run=run, measured=measured, reported=reported), 0.0
     # A noisy gyro may have saturated in its very first turn, whereas an ideal one shows the ratio at once.
     ratio = _wheel_ratio(state, GYRO.least_turning if run.is_noisy else GYRO.least_turning / 5)
-    compared = run.compared(odometry.end, duration, rate, (ratio or motion.angular_scale) * turn / duration)
+    presumed = context.motion.angular_scale
+    scales = [ratio] if ratio else [presumed, presumed / context.presumed_scale]
+    wheel_rate = min((scale * turn / duration for scale in scales), key=lambda each: abs(each - rate))
+    compared = run.compared(odometry.end, duration, rate, wheel_rate)
     if not compared.is_stuck:
         return state._replace(run=compared), 0.0
     stuck = run.since if state.stuck is None else state.stuck[0], compared
@@ -264,10 +278,12 @@ def _compare(
     odometry: Movement, fused: Movement, rate: float | None, state: GyroState, context: Context
 ) -> tuple[Movement, GyroState]:
     """Pass one step to the comparison with the wheels, and apply a new scale of the gyro from the next step on."""
-    check, wheels = state.check, context.motion.angular_scale * _turn(odometry)
+    check = state.check
+    presumed = context.motion.angular_scale * _turn(odometry)
+    wheels = presumed / context.presumed_scale
     gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
-    used = wheels if fused is odometry else _turn(fused)
-    window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used)
+    used = presumed if fused is odometry else _turn(fused)
+    window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used, context.presumed_scale)
     if window.start - state.reached > MAX_ODOMETRY_GAP_S:
         state = state._replace(check=(check := check._replace(windows=())))
     elif state.window is not None:

@@ -90,3 +90,11 @@ def motion_settings(configuration: Configuration, robot: str) -> Motion:
     chosen: dict[str, Any] = {name: value for name, value in typical.items() if f"motion.{name}" not in supplied}
     chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name.endswith("_scale")}
     return replace(configuration.motion, **chosen)
+
+
+def presumed_turn_scale(configuration: Configuration, robot: str) -> float:
+    """Return the turn scale that a robot's odometry type suggests, or 1 if the user has supplied one."""
+    is_supplied = "motion.angular_scale" in supplied_names(configuration)
+    if is_supplied or "angular_scale" in configuration.devices.get(robot, {}):
+        return 1.0
+    return ODOMETRY_MODELS.get(declared_type(configuration, robot), {}).get("angular_scale", 1.0)

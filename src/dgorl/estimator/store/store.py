@@ -19,6 +19,7 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, Motion
+from dgorl.estimator.sensors.gyro import build_context
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.store.absences import Absences
 from dgorl.estimator.store.fixes import Fixes
@@ -44,7 +45,6 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
 from dgorl.sensing.radio import antennas_of, needs_origin
 
@@ -352,7 +352,7 @@ class MeasurementStore:
         with_gyro = (yaw_rates.keys() | (odometry.keys() & self._gyros.keys())) - self.configuration.beacons.keys()
         for robot in with_gyro - self._tags:
             if robot not in self._gyros:
-                self._gyros[robot] = GyroRecord(Context(motion_settings(self.configuration, robot), self._team_data))
+                self._gyros[robot] = GyroRecord(build_context(self.configuration, robot, self._team_data))
                 self._gyros[robot].add(
                     self.trajectories[robot].measurements() if robot in self.trajectories else (), ()
                 )

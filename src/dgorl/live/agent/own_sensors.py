@@ -8,8 +8,7 @@ from dataclasses import replace
 from math import inf
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory, build_context
 from dgorl.measurements import Bearing, Fix, Measurement, Movement, YawRate
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
@@ -18,7 +17,6 @@ from dgorl.protocol.journal.schema import SensorRecord
 from dgorl.sensing.corrections import Corrector, split_corrections
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import DegreeCheck
-from dgorl.sensing.gyro_check import Context
 from dgorl.sensing.held_fix import FixRepeater
 from dgorl.sensing.mirrored_bearings import mirrored_bearings
 from dgorl.sensing.nlos_flags import FlagCheck
@@ -54,7 +52,7 @@ class OwnSensors:
         self._flags = FlagCheck()
         self._degrees = DegreeCheck()
         self.repeater = FixRepeater()
-        context = Context(motion_settings(configuration, robot), lambda: CollectedData(configuration, self._recent()))
+        context = build_context(configuration, robot, lambda: CollectedData(configuration, self._recent()))
         self.gyro = GyroFusion(context, journal.sensors.gyro)
 
     @property
