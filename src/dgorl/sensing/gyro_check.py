@@ -39,6 +39,8 @@ class _Tuning:
     noise_factor: float = 3.0
     largest_noise_rad: float = 0.1
     """Nor does one within this factor of the median change between windows, up to this angle. That is noise."""
+    veer_rad_m: float = 0.03
+    """Nor does a curve that is gentler than this. Unequal wheels or a steering offset report it on a straight road."""
     real_turn_rad: float = 0.1
     """A gyro that measures this much in a window is alive, and its axis is not horizontal."""
     least_turn: tuple[int, float] = (3, 0.3)
@@ -293,7 +295,8 @@ def _turning(windows: Sequence[Window], enough: tuple[int, float]) -> list[Windo
     least = max(CHECK.least_window_rad, noise)
     for window in reversed(windows):
         has_grip = abs(window.chord * window.wheels) <= CHECK.grip_m_s2 * (window.end - window.start) ** 2
-        if window.gyro is not None and abs(window.wheels) > least and has_grip:
+        is_turn = abs(window.wheels) > max(least, CHECK.veer_rad_m * abs(window.chord))
+        if window.gyro is not None and is_turn and has_grip:
             found.append(window)
             total += abs(window.wheels)
             if len(found) >= enough[0] and total >= enough[1]:

@@ -77,6 +77,14 @@ def test_the_noise_of_wheels_on_a_long_straight_is_not_taken_for_turns_that_the_
         assert check.scale == 1.0, k
 
 
+@pytest.mark.parametrize("veer_rad_m", [-0.02, 0.01])
+def test_wheels_that_veer_on_a_fast_straight_do_not_discredit_the_gyro(veer_rad_m: float) -> None:
+    check, rng = GyroCheck(), np.random.default_rng(0)
+    for k, (noise, gyro) in enumerate(rng.normal(0.0, (0.003, 0.001), (200, 2)).tolist()):
+        check = check.after(Window(k / 2, (k + 1) / 2, 2.5, 2.5 * veer_rad_m + noise, gyro, gyro), "r1", Context())
+        assert check.scale == 1.0, k
+
+
 @pytest.mark.parametrize(
     ("wheels", "words"),
     [
