@@ -11,6 +11,7 @@ The estimate is a pure function of the accepted measurements, the configuration 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from functools import cache, partial
 from numbers import Real
 from threading import RLock
@@ -37,7 +38,7 @@ from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.saved.restoring import plan_restoration
 from dgorl.estimator.saved.saving import save_state
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.saved.state import OutdatedFixes, SavedState
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
@@ -51,7 +52,7 @@ from dgorl.estimator.times import (
     measurements_from,
 )
 from dgorl.extreme_priors import explain_divergence
-from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, Measurement, RelativePose
+from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, FramePose, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
@@ -118,6 +119,7 @@ class Team:
         self._updates: Updates | None = None
         self._restored_since = np.inf
         """The time in seconds of the first measurements behind a restored state."""
+        self._outdated: OutdatedFixes | None = None
 
     __reduce__ = _refuse_copy
 
@@ -127,6 +129,8 @@ class Team:
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
         ``check_flag`` drops the NLOS probability of a radio that has been stuck so far, which does depend on the order.
         """
+        if self._outdated is not None and isinstance(measurement, Fix) and measurement in self._outdated:
+            return
         if isinstance(measurement, _POSES) and self._is_in_world(measurement):
             self.frame.add_world_pose(measurement.stamp, is_fix=isinstance(measurement, Fix))
         if (corrected := self._corrector.apply(measurement)) is not None:
@@ -137,6 +141,14 @@ class Team:
 
     def _is_in_world(self, pose: RelativePose | Fix) -> bool:
         return self.history.can_have_fixes(pose.robot) if isinstance(pose, Fix) else pose.reference == WORLD
+
+    def add_bundle(self, announced: FramePose | None) -> None:
+        """Note a bundle of a live robot, with the pose that it announces, if any."""
+        until = None if self._outdated is None else self._outdated.until
+        # Peers announce poses in the discarded world until they have reloaded too.
+        if announced and announced.covariance and until is not None:
+            announced = announced if announced.stamp > until + self.configuration.history else None
+        self.frame.add_bundle(announced)
 
     def add_stop(self, robot: str, stamp: float | None) -> None:
         """Note when a live robot last moved, if its bundle says so. Add the odometry of that bundle afterward."""
@@ -150,10 +162,14 @@ class Team:
             return None
         checkpoint = self._cache.checkpoint(self._last_checkpoint)
         view = checkpoint.applied_to(self._among(checkpoint.members))
-        return save_state(checkpoint, view, began, has_fixes=self.frame.fixed_since < np.inf)
+        state = save_state(checkpoint, view, began, has_fixes=self.frame.fixed_since < np.inf)
+        return replace(state, outdated=self._outdated)
 
     def restore(self, state: SavedState, now: float) -> None:
         """Continue from a saved state. Call this before the first update, which must be at ``now`` seconds."""
+        self._outdated = state.outdated
+        if state.outdated is not None and state.outdated.until is None:
+            self._outdated = replace(state.outdated, until=now)
         restoration = self._cache.restoration = plan_restoration(state, self.configuration, now)
         if restoration is None:
             return

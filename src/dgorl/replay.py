@@ -148,7 +148,7 @@ class Replay:
                 for part in step.admitted if k == 0 or not shares_store else ():
                     _add_part(team, part)
                     if self._log.live is not None and isinstance(team, Team | ClockedTeam):
-                        team.frame.add_bundle(part.frame_pose)
+                        team.add_bundle(part.frame_pose)
                 now = self._team_time(team, step.now)
                 if self._log.live is not None and isinstance(team, Team | ClockedTeam):
                     wanted = team.estimate_time(self._log.live.robot, now)

@@ -10,9 +10,11 @@ import pytest
 import dgorl
 from dgorl import Fix
 from dgorl.configuration import merge
+from dgorl.live.agent.sensor_lines import dock_line
 from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.log import in_order
+from dgorl.protocol.bundles.keys import generate
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
 from tests.support.driven import LOCATED, true_relative
@@ -72,6 +74,12 @@ def assert_repeatable(lab, robot):
     for each in (path, path.with_suffix(".mcap")):
         replayed = [peers_of(tick.estimates[robot]) for tick in dgorl.localize(dgorl.open(each))]
         assert replayed == [report.peers for report in lab.reports[robot]]
+
+
+def speed_scale_of_r3(lab, ego):
+    found = lab.agents[ego].latest.estimate.calibration
+    own = (each for each in (found.parameters if found else ()) if each.robots == ("r3",))
+    return next((each.value for each in own if each.name == "speed_scale"), 1.0)
 
 
 def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
@@ -147,19 +155,14 @@ def test_a_peer_that_has_turned_while_the_robot_was_off_is_not_restored(tmp_path
 
 @pytest.mark.parametrize(("settings", "is_kept"), [({}, True), ({"devices": {"r3": {"linear_scale": 0.9}}}, False)])
 def test_the_calibration_outlasts_a_night_unless_its_settings_change(tmp_path, settings, is_kept):
-    def speed_scale():
-        found = lab.agents["r3"].latest.estimate.calibration
-        own = (each for each in (found.parameters if found else ()) if each.robots == ("r3",))
-        return next((each.value for each in own if each.name == "speed_scale"), 1.0)
-
     lab = parked_lab(tmp_path, stays=False, wheels=1.1)
-    learned = speed_scale()
+    learned = speed_scale_of_r3(lab, "r3")
     assert learned < 0.98
     shut_down(lab, *ROBOTS)
     lab.run(150.0)
     reload(lab, settings)
     lab.run(160.0)
-    assert speed_scale() == pytest.approx(learned if is_kept else 1.0, abs=0.005)
+    assert speed_scale_of_r3(lab, "r3") == pytest.approx(learned if is_kept else 1.0, abs=0.005)
     shut_down(lab, "r3")
     assert ("range" in contents(tmp_path / "r3.journal").runs[-1].run.state.noise) == is_kept
 
@@ -220,3 +223,50 @@ def test_a_damaged_state_is_ignored(tmp_path):
     lab.run(PARKED + REJOIN_S)
     assert lab.reports["r1"][-1].peers["r2"].status == "ambiguous"
     assert contents(tmp_path / "r1.journal").runs[-1].run.state is None
+
+
+def test_a_replaced_robot_does_not_inherit_the_calibration(tmp_path):
+    lab = parked_lab(tmp_path, wheels=1.1)
+    assert speed_scale_of_r3(lab, "r1") < 0.98
+    shut_down(lab, "r3")
+    for file in tmp_path.glob("r3.journal*"):
+        file.unlink()
+    lab.keys["r3"] = generate()
+    lab.team = replace(lab.team, robots={**lab.team.robots, "r3": lab.keys["r3"].public})
+    reload(lab, {})
+    lab.run(PARKED + 12)
+    assert speed_scale_of_r3(lab, "r1") == pytest.approx(1.0, abs=0.005)
+    assert_tracked(lab, ("r1", "r2"))
+
+
+@pytest.mark.parametrize("history", [20, pytest.param(100, marks=pytest.mark.slow)])
+def test_the_world_follows_a_new_survey_of_the_docks(tmp_path, history):
+    def report_dock(robot):
+        assert lab.agents[robot].take_line(dock_line(robot, lab.air.now), lab.air.now) is None
+
+    log = replace(errand_log([[circles(k, 20), rest(50)] for k in range(3)]), starts={})
+    docks = {robot: log.truth[robot][-1, 1:].tolist() for robot in ROBOTS}
+    lab = Lab(log, tmp_path, configuration=log.settings({"history": history, "window": 10, "docks": docks}))
+    for robot in ROBOTS:
+        lab.start(robot)
+    lab.run(22.0)
+    for robot in ROBOTS:
+        report_dock(robot)
+    lab.run(45.0)
+    moved = {robot: [x + 5.0, y, theta] for robot, (x, y, theta) in docks.items()}
+    shut_down(lab, "r1", "r2")
+    lab.configuration = merge(lab.configuration, {"docks": moved}, "test")
+    lab.team = replace(lab.team, configuration=lab.configuration)
+    lab.start("r1")
+    lab.start("r2")
+    lab.run(48.0)  # Until it reloads too, r3 repeats its old dock.
+    shut_down(lab, "r3")
+    lab.start("r3")
+    lab.run(56.0)
+    assert not any(r.team_pose.frame == "world" for r in lab.reports["r1"] if r.team_pose and r.stamp > 45)
+    assert all(lab.reports["r1"][-1].peers[name].status in LOCATED for name in ROBOTS[1:])
+    report_dock("r1")
+    lab.run(66.0)
+    for robot in ROBOTS:
+        assert lab.reports[robot][-1].team_pose.pose[:2] == pytest.approx(moved[robot][:2], abs=0.5)
+    assert_repeatable(lab, "r1")

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.measurements import Fix
 from dgorl.se2 import Array
 
 
@@ -51,6 +52,25 @@ class SavedComponent:
         members = tuple(each for each in self.members if each.name in names)
         return replace(self, members=members, upper=pack(self.covariance[np.ix_(rows, rows)]))
 
+    def without_world(self) -> SavedComponent:
+        """Return the component with only the poses of its members relative to each other."""
+        return replace(self, members=tuple(replace(each, sources=()) for each in self.members), has_world=False)
+
+
+@dataclass(frozen=True)
+class OutdatedFixes:
+    """Selects the fixes that were made with an earlier survey of the site. Journals and peers still deliver them."""
+
+    until: float | None = None
+    """All earlier fixes are outdated. None stands for the first update of the run."""
+    docks: tuple[tuple[float, ...], ...] = ()
+    """The earlier poses of the docks, which a peer reports until it has reloaded too."""
+
+    def __contains__(self, fix: Fix) -> bool:
+        if self.until is not None and fix.stamp < self.until:
+            return True
+        return (fix.x, fix.y, fix.theta) in self.docks
+
 
 @dataclass(frozen=True)
 class SavedState:
@@ -69,6 +89,7 @@ class SavedState:
     """See ``Checkpoint.distrusted``."""
     noise: Mapping[str, Noise] = field(default_factory=dict)
     """See ``Checkpoint.noise``. Poses that were estimated in clutter would contradict the ranges without it."""
+    outdated: OutdatedFixes | None = None
 
     @property
     def members(self) -> list[SavedMember]:

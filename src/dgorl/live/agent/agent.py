@@ -195,7 +195,7 @@ class Agent:
 
         Raises JournalError and changes nothing if the journal cannot be written.
         """
-        self.journal.set_robots(team.roster.robots)
+        self.journal.set_robots(team.roster)
         self.team = team
         self._estimator.extend_team(team)
         self._gossip.extend_team(team.roster, team.configuration_hash)

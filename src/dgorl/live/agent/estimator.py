@@ -312,7 +312,7 @@ class Estimator:
 
     def _add(self, bundle: Bundle) -> None:
         clock = bundle.robot, bundle.epoch
-        self._team.frame.add_bundle(bundle.frame_pose)
+        self._team.add_bundle(bundle.frame_pose)
         self._team.add_stop(bundle.robot, bundle.moved_at)
         for reading in bundle.clocks:
             self._team.add_reading(reading)

@@ -24,7 +24,7 @@ from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece
 from dgorl.localizer import Team
-from dgorl.measurements import LARGEST, ClockKey, ClockReading, Displacement, Measurement, Odometry, known_at
+from dgorl.measurements import LARGEST, ClockKey, ClockReading, Displacement, FramePose, Measurement, Odometry, known_at
 from dgorl.sensing.corrections import Corrector, with_corrections
 
 EXTRA_RETENTION_S = 30.0
@@ -57,6 +57,8 @@ class ClockedTeam:
         self._updated = -inf
         self._saved: SavedState | None = None
         self._unrestored: SavedState | None = None
+        self._old_world_until = -inf
+        """Until this team time, peers may announce poses in a world frame that was discarded."""
 
     @property
     def history(self) -> MeasurementStore:
@@ -87,6 +89,11 @@ class ClockedTeam:
         """
         self.clocks.add_birth(clock, stamp)
 
+    def add_bundle(self, announced: FramePose | None) -> None:
+        """Note a bundle of a live robot, with the pose that it announces, if any."""
+        is_outdated = announced and announced.covariance and self._updated < self._old_world_until
+        self.frame.add_bundle(None if is_outdated else announced)
+
     def add_stop(self, robot: str, stamp: float | None) -> None:
         """Ignore when a robot last moved, because that time may precede every conversion of its clock."""
 
@@ -98,6 +105,8 @@ class ClockedTeam:
     def restore(self, state: SavedState, now: float) -> None:
         """Continue from a saved calibration, as soon as the team time is known."""
         self._saved = self._unrestored = _keep_sensors(state)
+        if state.outdated is not None and state.outdated.until is None:
+            self._old_world_until = inf
 
     def team_now(self, robot: str, epoch: int, local_now: float) -> float | None:
         """Convert the current time of a robot's clock to team time, or return None if it is not synchronized."""
@@ -166,6 +175,8 @@ class ClockedTeam:
             if self._unrestored is not None:
                 self._team.restore(self._unrestored, now)
                 self._unrestored = None
+                if self._old_world_until > -inf:
+                    self._old_world_until = now + self.configuration.history
             self._convert_waiting(now)
         return now
 
@@ -311,4 +322,7 @@ def _begin(m: Measurement) -> float:
 
 def _keep_sensors(state: SavedState) -> SavedState:
     """Return the part of a state that does not depend on the team time."""
-    return SavedState(-LARGEST, -LARGEST, (), state.calibration, (), noise=state.noise)
+    outdated = state.outdated
+    if outdated is not None and outdated.until is not None:
+        outdated = replace(outdated, until=-LARGEST)
+    return SavedState(-LARGEST, -LARGEST, (), state.calibration, (), noise=state.noise, outdated=outdated)

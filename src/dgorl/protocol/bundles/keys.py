@@ -87,6 +87,8 @@ class Roster:
         self.members = tuple(dict.fromkeys(name for name in (*self.robots, *beacons) if name != WORLD))
         self._names, self._members = frozenset(self.robots), frozenset(self.members)
         self._keys = {} if insecure else {robot: public_key(robot, key) for robot, key in keys.items()}
+        self.public_keys = {robot: key for robot, key in keys.items() if key}
+        """The keys in base64. An insecure team may have none."""
 
     def __contains__(self, robot: object) -> bool:
         return robot in self._names

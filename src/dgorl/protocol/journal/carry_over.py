@@ -8,13 +8,14 @@ from dataclasses import replace
 import msgspec
 
 from dgorl.configuration import ANTENNA_MARK
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.saved.state import OutdatedFixes, SavedState
 from dgorl.protocol.journal.schema import Run
 from dgorl.protocol.releases import Settings
 
 _OF_SENSORS = ("motion", "radio", "ranging", "bearings", "priors", "calibration", "corrections")
 _BY_ROBOT = ("antennas", "devices", "odometry")
 _OF_SITE = ("beacons", "clock", "origin", "origin_yaw")
+_OF_GNSS = ("origin", "origin_yaw", "gnss_antennas")
 
 
 def carry_over(saved: Run | None, run: Run) -> SavedState | None:
@@ -22,18 +23,40 @@ def carry_over(saved: Run | None, run: Run) -> SavedState | None:
     if saved is None or saved.state is None:
         return None
     old, new = (msgspec.json.decode(msgspec.json.encode(each.settings)) for each in (saved, run))
-    replaced = set(saved.robots) ^ set(run.robots)
+    added_or_retired = set(saved.robots) ^ set(run.robots)
+    with_new_key = {robot for robot, key in saved.keys.items() if run.keys.get(robot, key) != key}
+    replaced = added_or_retired | with_new_key
     names = {*run.robots, *(new.get("beacons") or ())}
     state = replace(
         saved.state.among(names),
         calibration={name: own for name, own in saved.state.calibration.items() if name not in replaced},
-        jumps=tuple(each for each in saved.state.jumps if replaced.isdisjoint(each[:2])),
+        jumps=tuple(each for each in saved.state.jumps if added_or_retired.isdisjoint(each[:2])),
+        distrusted=tuple(each for each in saved.state.distrusted if each[0] not in replaced),
     )
     if _select_sensors(old, replaced) != _select_sensors(new, replaced):  # A calibration is relative to the settings.
         state = replace(state, calibration={}, noise={}, has_other_sensors=True)
     if any(old.get(name) != new.get(name) for name in _OF_SITE) or not set(run.starts) <= set(saved.starts):
         state = replace(state, components=())
-    return state
+    return _follow_survey(state, old, new)
+
+
+def _follow_survey(state: SavedState, old: Settings, new: Settings) -> SavedState:
+    """Return the state without its world frame, if the settings that turn docks and GNSS into fixes have changed."""
+    old_docks, new_docks = (dict(each.get("docks") or {}) for each in (old, new))
+    has_moved = any(new_docks.get(name, pose) != pose for name, pose in old_docks.items())
+    gone = [tuple(pose) for pose in old_docks.values() if pose not in new_docks.values()]
+    has_new_pose = any(pose not in old_docks.values() for pose in new_docks.values())
+    # Docks that were only added, removed or renamed leave the world frame as it is.
+    if has_moved or (gone and has_new_pose) or any(old.get(name) != new.get(name) for name in _OF_GNSS):
+        earlier = () if state.outdated is None else state.outdated.docks
+        # Surveyed beacons tie their component to the world, so it cannot be kept without it.
+        components = () if new.get("beacons") else tuple(each.without_world() for each in state.components)
+        outdated = OutdatedFixes(docks=(*earlier, *gone))
+        state = replace(state, components=components, has_fixes=False, distrusted=(), outdated=outdated)
+    if state.outdated is None:
+        return state
+    unused = (pose for pose in state.outdated.docks if list(pose) not in new_docks.values())
+    return replace(state, outdated=replace(state.outdated, docks=tuple(unused)))
 
 
 def _select_sensors(settings: Settings, ignored: Collection[str]) -> list[object]:

@@ -149,7 +149,8 @@ class Journal:
                 version = GATEWAY_VERSION
             if is_newer_than_0_7(settings):
                 version = NEWEST_VERSION
-            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version)
+            keys = roster.public_keys
+            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version, keys=keys)
             with journal._committed("full"):
                 journal._entries.raise_version(version)
                 journal.state = carry_over(journal._entries.saved(), journal._run)
@@ -217,11 +218,11 @@ class Journal:
         self._mark.write(MarkState(self.epoch, self.next_sequence, "" if is_forced else self._boot), force=True)
         self._is_buffering = is_buffering
 
-    def set_robots(self, robots: tuple[str, ...]) -> None:
+    def set_robots(self, roster: Roster) -> None:
         """Record that robots joined the team during the current run. Raises JournalError if writing fails."""
         with self._committed(self._synchronous):
-            self._entries.set_robots(robots)
-        self._run = replace(self._run, robots=robots)
+            self._entries.set_robots(roster.robots)
+        self._run = replace(self._run, robots=roster.robots, keys=roster.public_keys)
 
     def set_sensors(self, sensors: SensorRecord) -> None:
         """Record what is known about the robot's own sensors. Raises JournalError if writing fails."""

@@ -11,6 +11,7 @@ from random import SystemRandom
 
 from dgorl.estimator.saved.state import SavedState
 from dgorl.protocol.bundles.bundle import Sealed
+from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.journal.file import make_folder
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError, SensorRecord
@@ -52,7 +53,7 @@ class NoJournal(Journal):
     def set_buffering(self, is_buffering: bool) -> None:
         """Do nothing, because no entries are written."""
 
-    def set_robots(self, robots: tuple[str, ...]) -> None:
+    def set_robots(self, roster: Roster) -> None:
         """Do nothing, because the team's robots cannot be recorded without a file."""
 
     def set_sensors(self, sensors: SensorRecord) -> None:

@@ -54,7 +54,7 @@ def recompute(
     for due, group in groupby(bundles, key=lambda bundle: checkpoint_due(_known(bundle))):
         together = list(group)
         for bundle in together:
-            localizer.team.frame.add_bundle(bundle.frame_pose)
+            localizer.team.add_bundle(bundle.frame_pose)
             localizer.team.add_stop(bundle.robot, bundle.moved_at)
             for measurement in bundle.measurements:
                 localizer.team.add(measurement)  # Its author has checked the NLOS flag.

@@ -90,6 +90,8 @@ class Run:
     """The format version under which the run was written. A resumed journal holds runs of several versions."""
     state: SavedState | None = None
     """The saved state from which the estimator began."""
+    keys: Mapping[str, str] = field(default_factory=dict)
+    """The public key of each robot. A robot with a new key may be another machine under the same name."""
 
     @property
     def given(self) -> tuple[RelativePose, ...]:
