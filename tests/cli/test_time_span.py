@@ -63,3 +63,9 @@ def test_an_unusable_time_is_explained(origin: float, since: str, until: str | N
     rows = tuple(Range("r1", "r2", origin + days * 86_400, 1.0) for days in (0, 3))
     with pytest.raises(ConfigurationError, match=cause):
         find_span(replace(circling_team(1), measurements=rows), since, until)
+
+
+@pytest.mark.parametrize("since", ["14:30:06Z", "2026-03-05T14:30:06Z"])
+def test_dates_select_from_a_log_that_begins_before_the_clock_was_set(since: str) -> None:
+    rows = tuple(Range("r1", "r2", stamp, 1.0) for stamp in (20.0, AT_14_30_UTC, AT_14_30_UTC + 10))
+    assert find_span(replace(circling_team(1), measurements=rows), since, None).start == AT_14_30_UTC + 6

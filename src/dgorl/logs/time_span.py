@@ -9,7 +9,7 @@ from datetime import datetime, time, timedelta
 from math import inf, isfinite
 
 from dgorl.errors import ConfigurationError
-from dgorl.io.dates import date_suffix, format_date, local_time
+from dgorl.io.dates import UNIX_TIMES, date_suffix, format_date, local_time
 from dgorl.logs.log import Live, Log
 from dgorl.measurements import known_at
 from dgorl.sensing.measurement_arrays import known_times
@@ -35,13 +35,16 @@ def find_span(log: Log, since: str | None, until: str | None) -> TimeSpan | None
         return None
     stamps = [step.now for step in log.live.steps] if log.live else known_times(log.measurements)
     whole = TimeSpan(float(min(stamps, default=0.0)), float(max(stamps, default=0.0)))
-    start = -inf if since is None else _parse_time("--from", since, whole)
-    end = inf if until is None else _parse_time("--until", until, whole)
+    # A journal begins in 1970 if its agent started before the clock was set.
+    dates = [float(stamp) for stamp in stamps if UNIX_TIMES[0] <= stamp < UNIX_TIMES[1]]
+    dated = TimeSpan(min(dates), max(dates)) if dates else whole
+    start = -inf if since is None else _parse_time("--from", since, dated)
+    end = inf if until is None else _parse_time("--until", until, dated)
     if start >= end:
         raise ConfigurationError(f"command line: --from {since} must be earlier than --until {until}")
     span = TimeSpan(start, end)
     if not any(stamp in span for stamp in stamps):
-        covered = f"t = {whole.start:.1f} to {whole.end:.1f} s{date_suffix(whole.start, whole.end)}"
+        covered = f"t = {whole.start:.1f} to {whole.end:.1f} s{date_suffix(dated.start, dated.end)}"
         raise ConfigurationError(f"{log.path}: --from and --until select no data; the log runs from {covered}")
     return span
 
