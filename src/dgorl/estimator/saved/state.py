@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 
 import numpy as np
@@ -52,9 +52,13 @@ class SavedComponent:
         members = tuple(each for each in self.members if each.name in names)
         return replace(self, members=members, upper=pack(self.covariance[np.ix_(rows, rows)]))
 
+    def with_members(self, convert: Callable[[SavedMember], SavedMember]) -> SavedComponent:
+        """Return the component with a function applied to each member."""
+        return replace(self, members=tuple(map(convert, self.members)))
+
     def without_world(self) -> SavedComponent:
         """Return the component with only the poses of its members relative to each other."""
-        return replace(self, members=tuple(replace(each, sources=()) for each in self.members), has_world=False)
+        return replace(self.with_members(lambda each: replace(each, sources=())), has_world=False)
 
 
 @dataclass(frozen=True)

@@ -18,6 +18,7 @@ from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Estimator, Failure, Override
+from dgorl.live.agent.late_clock import find_parked_since
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
@@ -452,7 +453,7 @@ class Agent:
         for sealed in known:
             self._estimator.offer(sealed, is_restored=True)
         own = [s.bundle for s in known if (s.bundle.robot, s.bundle.epoch) == (self.robot, self.journal.epoch)]
-        self._last_motion = LastMotion(own)
+        self._last_motion = LastMotion(own, find_parked_since(self.journal))
         poses = (bundle.frame_pose for bundle in own if bundle.frame_pose is not None)
         self._announcer = Announcer(max(poses, key=lambda pose: pose.stamp, default=None))
         return max((bundle.track for bundle in own), default=0)

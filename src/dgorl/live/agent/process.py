@@ -20,6 +20,7 @@ from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.hangup import Hangup
 from dgorl.live.agent.json_logs import log_repeats
+from dgorl.live.agent.late_clock import inherit
 from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, LocalSession, port_of
 from dgorl.live.agent.predictions import PredictionPublisher
 from dgorl.live.agent.robot_clock import MachineClock, Pace
@@ -38,6 +39,8 @@ if TYPE_CHECKING:
 
 SET_BACK_S = 1.0
 """A clock that is more than this many seconds behind the journal's last update has been set back."""
+BOOT_S = 120.0
+"""For this many seconds after a boot, a clock that is behind the journal is expected to be set soon."""
 LARGE_STEP_S = 1.0
 """With ``clock: shared``, a clock step of more than this many seconds makes the agent start over.
 
@@ -153,6 +156,8 @@ class _Process:
         self._signer = setup.team.signer(setup.robot, setup.key)
         journal = self._journal()
         try:
+            if self.stop.received:  # The clock may still be behind the journal.
+                return
             self._connect(setup.team)
             try:
                 self._open_inputs()
@@ -209,9 +214,10 @@ class _Process:
         This happens when the clock was set back. Peers require increasing timestamps, unless the robot starts a new
         run, as it does with a new journal.
         """
-        journal, now = _open_journal(self.setup), self.now()
-        if journal.last is None or journal.last <= now + SET_BACK_S:
+        journal = _open_journal(self.setup)
+        if journal.last is None or self._wait_for_clock(journal.last):
             return journal
+        now = self.now()
         journal.close()
         self._retired_epochs.add(journal.epoch)
         aside = set_aside(journal.path, "ahead", int(journal.last))
@@ -221,7 +227,32 @@ class _Process:
             extra={"fields": {"by_s": round(journal.last - now, 1), "aside": str(aside)}},
         )
         journal.path.with_name(journal.path.name + "-mark").unlink(missing_ok=True)
-        return _open_journal(self.setup)
+        new = _open_journal(self.setup)
+        try:
+            inherit(new, journal, now, self.setup.team.configuration.history)
+        except JournalError as error:
+            log.warning("the calibration and the poses are lost", extra={"fields": {"why": str(error)}})
+        return new
+
+    def _wait_for_clock(self, last: float) -> bool:
+        """Return whether the clock has reached the journal's ``last`` update in seconds, or the agent must stop.
+
+        Just after a boot, a robot that stays in place while it is off waits for that. It can then continue its epoch,
+        so that its peers keep its pose.
+        """
+        configuration = self.setup.team.configuration
+        may_wait = self.setup.pace is None and configuration.clock == "shared" and configuration.motion.stays_when_off
+        is_announced = False
+        while self.now() + SET_BACK_S < last and not self.stop.received:
+            if not may_wait or time.monotonic() > BOOT_S:  # The monotonic clock counts from the boot.
+                return False
+            if not is_announced:
+                fields = {"by_s": round(last - self.now(), 1), "at_most_s": round(BOOT_S - time.monotonic())}
+                log.warning("the clock is behind the journal: waiting for it to be set", extra={"fields": fields})
+                is_announced = True
+            time.sleep(POLL_INTERVAL_S)
+            self._follow_clock(may_run_backward=True)
+        return True
 
     def _has_disk_recovered(self) -> bool:
         """Return whether the disk has room for a journal again. The check writes, so it is rate-limited."""

@@ -244,6 +244,12 @@ class Journal:
             saved = self._entries.saved()
         self.state = None if saved is None else saved.state  # A replay gets the decoded values too.
 
+    def begin_with(self, state: SavedState) -> None:
+        """Let the run begin with a state from another journal. Raises JournalError if writing fails."""
+        self.set_state(state)
+        with self._committed("full"):
+            self._entries.add_run(replace(self._run, state=self.state))
+
     def record_restart(self, since: float) -> tuple[bytes, ...]:
         """Record a restart of the estimator, and return the signed bundles that arrived after ``since`` seconds.
 
