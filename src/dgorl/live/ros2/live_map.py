@@ -5,6 +5,7 @@ A topic map assigns ROS topics to robots and sensors. It has the same format as 
 
 from __future__ import annotations
 
+import logging
 import re
 from collections import Counter
 from collections.abc import Collection
@@ -25,6 +26,8 @@ MOST_EXPECTED_TOPICS = 1000
 
 IMU = "sensor_msgs/msg/Imu"
 TRANSFORMS = "tf2_msgs/msg/TFMessage"
+
+log = logging.getLogger("dgorl.ros2")
 
 
 def check_namespace(namespace: str) -> None:
@@ -48,14 +51,17 @@ def read_live_map(
 ) -> BagMap:
     """Read a topic map, resolve its topics in a namespace, and add the names in ``team`` that it does not list.
 
-    ``team`` includes the ``beacons`` and ``tags``. Raises LogError if the topic map is invalid, names a robot outside
-    the team, or has no odometry for a ``robot`` that is neither a tag nor the gateway.
+    ``team`` includes the ``beacons`` and ``tags``. Other names, such as retired robots, are ignored with a warning.
+    Raises LogError if the topic map is invalid, or has no odometry for a ``robot`` that is neither a tag nor the
+    gateway.
     """
     check_namespace(namespace)
     bag_map = read_map(path)
     for name in bag_map.robots:
         if name not in team:
-            raise bag_map.error(f"robots.{name}", f"is not in the team file{nearest(name, team)}")
+            remedy = nearest(name, team) or "; remove it from the map if it was retired"
+            why = str(bag_map.error(f"robots.{name}", f"is not in the team file{remedy}"))
+            log.warning("a robot of the topic map is ignored", extra={"fields": {"why": why}, "kind": why})
     needs_odometry = robot != WORLD and robot not in tags
     if needs_odometry and (robot not in bag_map.robots or bag_map.robots[robot].odometry is None):
         problem = f"the map has no odometry topic for {robot}. Add `{robot}: {{odometry: /odom}}` under `robots`."

@@ -231,7 +231,6 @@ def test_malformed_messages_do_not_affect_later_ones(tmp_path: Path) -> None:
     ("contents", "problem"),
     [
         ({"robots": {"r2": {"odometry": "/odom"}}}, "no odometry topic for r1"),
-        ({"robots": {"r1": {"odometry": "/odom"}, "r3": {}}}, "robots.r3.*is not in the team file"),
         ({"robots": {"r1": {"odometry": "/odom"}}, "rangs": {}}, "did you mean `ranges`"),
     ],
 )
@@ -240,3 +239,11 @@ def test_a_map_must_fit_the_team(tmp_path: Path, contents: dict[str, Any], probl
         live_map(tmp_path, contents)
     with pytest.raises(ConfigurationError, match="namespace"):
         live_map(tmp_path, MAP, "r 1")
+
+
+def test_a_retired_robot_in_the_map_causes_only_a_warning(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    robots = {"r1": {"odometry": "/odom"}, "r3": {"odometry": "/r3/odom", "tags": [7]}}
+    topics = live_map(tmp_path, {"robots": robots, "ranges": {"/uwb": {"from": "r1", "to": "r3", "value": "range"}}})
+    assert "r3" not in topics.robots
+    assert "/r3/odom" not in expected_topics(topics, "r1")
+    assert "robots.r3" in caplog.records[-1].fields["why"]
