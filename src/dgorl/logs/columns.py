@@ -34,8 +34,10 @@ _NO_UNIT = frozenset({"", "1", "utc", "unix", "epoch", "iso", "iso8601", "ros", 
 """Words in the brackets of a column header, as in ``time (UTC)``, that do not specify a unit."""
 
 _BRACKETS = re.compile(r"[\[(]([^\[\]()]*)[\])]\s*$")
-_ARRAY_ITEM = re.compile(r"(?:position|q)\[\d\]")
-"""PX4's names for the items of an array, whose brackets hold no unit."""
+_ARRAY_ITEM = re.compile(r"(?:position|q|.*covariance\W?)\[\d+\]")
+"""The names that PX4 and exports of ROS topics give to the items of an array, whose brackets hold no unit."""
+_MATRIX_ITEM = re.compile(r"(.*?(position_)?covariance)\W?\[(\d);(\d)\]")
+"""PlotJuggler's name for an entry of a covariance, with its row and its column."""
 
 
 def normalized(text: str) -> str:
@@ -120,6 +122,9 @@ class Match(NamedTuple):
 
 def split_unit(name: str) -> tuple[str, str]:
     """Split a header name such as ``Range [mm]`` into its normalized name and unit."""
+    if item := _MATRIX_ITEM.fullmatch(name):
+        width = 3 if item[2] else 6
+        return normalized(f"{item[1]}{width * int(item[3]) + int(item[4])}"), ""
     brackets = _BRACKETS.search(name)
     if brackets is None or _ARRAY_ITEM.fullmatch(name):
         return normalized(name), ""

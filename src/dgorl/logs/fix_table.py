@@ -8,19 +8,59 @@ from typing import Any
 import numpy as np
 
 from dgorl.configuration import Configuration
+from dgorl.errors import MeasurementError
+from dgorl.io.text import quoted
 from dgorl.logs import layouts
 from dgorl.logs.account import ReadReport
 from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.sensor_tables import sigma_unit
 from dgorl.logs.table import Table
+from dgorl.logs.text import Row
 from dgorl.measurements import FIX_SIGMA, Fix
-from dgorl.sensing.fixes import LARGEST_HEADING, NO_SOLUTION, invalid_fix, project_gnss, variances_of
+from dgorl.sensing.fixes import (
+    LARGEST_HEADING,
+    NO_SOLUTION,
+    TOO_FAR,
+    FarFixError,
+    are_outliers,
+    gnss_covariance,
+    has_heading,
+    invalid_fix,
+    is_drifting_frame,
+    project_gnss,
+    round_variances,
+    variances_of,
+)
+
+
+def lacks_origin(table: Table, configuration: Configuration) -> bool:
+    """Return whether a table has only latitudes and longitudes, and the settings give no ``origin`` for them."""
+    return configuration.origin is None and "x" not in table
 
 
 def read_fixes(table: Table, configuration: Configuration, report: ReadReport) -> Iterator[Fix]:
     """Yield the fixes of a table. Rows without a measurement are counted, and impossible ones raise LogError."""
+    far: list[tuple[Row, FarFixError]] = []
+    count = 0
+    for row, fix, is_gnss in _read_rows(table, configuration, report):
+        count += is_gnss
+        try:
+            yield project_gnss(fix, configuration) if is_gnss else fix
+        except FarFixError as error:
+            far.append((row, error))
+            report.leave_out(TOO_FAR, row.path, row.line)
+        except MeasurementError as error:
+            raise row.error(str(error)) from error
+    if not are_outliers(len(far), count):
+        row, first = far[0]
+        raise row.error(str(first))
+
+
+def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -> Iterator[tuple[Row, Fix, bool]]:
+    """Yield each usable row, its fix, and whether that is still in degrees."""
     if "status" in table:
         table = table.without(table.numbers["status"] < 0, NO_SOLUTION, report)
+    table = _without_odometry_frames(table, report)
     columns = (
         _cells(table, "robot", "t"),
         _cells(table, "x", "y"),
@@ -28,17 +68,30 @@ def read_fixes(table: Table, configuration: Configuration, report: ReadReport) -
         _headings(table),
         zip(_sigmas(table, "sigma", "x", report), _sigmas(table, "heading_sigma", "theta", report), strict=True),
         _cells(table, *(column.name for column in layouts.COVARIANCE)),
+        _exported_covariances(table),
         _cells(table, "antenna_x", "antenna_y"),
     )
-    for index, (head, meters, degrees, theta, sigmas, entries, offset) in enumerate(zip(*columns, strict=True)):
+    is_identity = _find_identities(table)
+    for index, cells in enumerate(zip(*columns, strict=True)):
+        head, meters, degrees, theta, sigmas, entries, exported, offset = cells
         row = table.row(index)
         is_gnss = "latitude" in table and meters == (None, None)
         position = degrees if is_gnss else meters
-        covariance = _covariance(entries, has_heading=theta is not None)
         sigma, heading_sigma = sigmas
+        if not is_gnss and not heading_sigma and entries[-1] is None:
+            xx, *_, tt = exported or (0.0, 0.0)
+            theta = theta if has_heading(xx, tt, is_identity=is_identity[index]) else None
         if theta is None and not heading_sigma:
             heading_sigma = None
-        if reason := invalid_fix(position, (sigma, heading_sigma, *variances_of(covariance)), is_gnss=is_gnss):
+        covariance = _covariance(entries, with_heading=theta is not None)
+        variances: Sequence[float] = variances_of(covariance)
+        if exported is not None and covariance is None and sigma is None:
+            if heading_sigma is not None:
+                exported = (*exported[:2], 0.0, exported[3], 0.0, heading_sigma**2)
+                heading_sigma = None
+            covariance = _covariance(exported, with_heading=theta is not None)
+            variances = round_variances(variances_of(covariance))
+        if reason := invalid_fix(position, (sigma, heading_sigma, *variances), is_gnss=is_gnss):
             report.leave_out(reason, row.path, row.line)
             continue
         antenna = tuple(value or 0.0 for value in offset)
@@ -46,7 +99,38 @@ def read_fixes(table: Table, configuration: Configuration, report: ReadReport) -
         if fix.robot in configuration.tags:
             report.leave_out("fix of a tag (only a robot with odometry can use fixes)", row.path, row.line)
             continue
-        yield row.make(project_gnss, fix, configuration) if is_gnss else fix
+        yield row, fix, is_gnss
+
+
+def _without_odometry_frames(table: Table, report: ReadReport) -> Table:
+    for frame in filter(is_drifting_frame, table.texts["frame_id"].first_rows() if "frame_id" in table else ()):
+        remedy = "export poses in the map's frame, or remove the frame's column if all robots share it"
+        reason = f"fix in the odometry frame {quoted(frame)}; {remedy}"
+        table = table.without(table.texts["frame_id"].is_equal(frame), reason, report)
+    return table
+
+
+def _exported_covariances(table: Table) -> Iterator[tuple[Any, ...] | None]:
+    """Yield the six entries of each row's covariance, if the table is a ROS topic that has one."""
+    poses = _cells(table, *(column.name for column in layouts.POSE_COVARIANCE))
+    positions = _cells(table, *(column.name for column in layouts.GNSS_COVARIANCE))
+    kinds = table.values(layouts.GNSS_COVARIANCE_TYPE.name)
+    is_pose = layouts.POSE_COVARIANCE[0].name in table
+    for pose, position, kind in zip(poses, positions, kinds, strict=True):
+        xx, xy, yy = (entry or 0.0 for entry in position)
+        if is_pose:
+            yield tuple(entry or 0.0 for entry in pose)
+        elif layouts.GNSS_COVARIANCE[0].name in table and gnss_covariance(xx, xy, yy, is_known=bool(kind)):
+            yield xx, xy, 0.0, yy, 0.0, None
+        else:
+            yield None
+
+
+def _find_identities(table: Table) -> list[bool]:
+    """Return for each row whether its heading comes from a quaternion that is exactly the identity."""
+    if "theta" in table or "qz" not in table:
+        return [False] * len(table)
+    return [not any(vector) for vector in _cells(table, "qx", "qy", "qz")]
 
 
 def _cells(table: Table, *names: str) -> Iterator[tuple[Any, ...]]:
@@ -70,10 +154,10 @@ def _headings(table: Table) -> list[float | None]:
     return table.values("theta")
 
 
-def _covariance(entries: Sequence[float | None], *, has_heading: bool) -> tuple[float, ...] | None:
+def _covariance(entries: Sequence[float | None], *, with_heading: bool) -> tuple[float, ...] | None:
     if all(entry is None for entry in entries):
         return None
     xx, xy, xt, yy, yt, tt = (entry or 0.0 for entry in entries)
     if entries[-1] is None:
         tt = FIX_SIGMA[1] ** 2
-    return (xx, xy, xt, yy, yt, tt) if has_heading else (xx, xy, yy)
+    return (xx, xy, xt, yy, yt, tt) if with_heading else (xx, xy, yy)

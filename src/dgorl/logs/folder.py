@@ -20,7 +20,7 @@ from dgorl.io.text import brief
 from dgorl.logs import layouts, px4, sensor_tables, ulog, wide_tables
 from dgorl.logs.account import KIDNAPPED, ReadReport
 from dgorl.logs.columns import Column, Layout
-from dgorl.logs.fix_table import read_fixes
+from dgorl.logs.fix_table import lacks_origin, read_fixes
 from dgorl.logs.folder_files import TableFile, find_files, name_parts
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
@@ -35,6 +35,7 @@ from dgorl.logs.text import rounding
 from dgorl.logs.time_units import Timebase, is_in_unix_time
 from dgorl.logs.truth import first_odometry, starts_from, truth_of
 from dgorl.measurements import Measurement, Movement, Range, Start
+from dgorl.sensing.fixes import NEEDS_ORIGIN
 from dgorl.sensing.kinds import KINDS, Kind
 from dgorl.sensing.screening import screen
 
@@ -246,17 +247,40 @@ class _FolderReader:
                 yield from sensor_tables.between_robots(kind, table, self._team.configuration, report)
         for table in self._tables("relative_poses", [layouts.RELATIVE_POSES], ["from", "to"]):
             yield from sensor_tables.relative_poses(table, report)
-        if not any(self._files.get(role) for role in _BETWEEN_ROBOTS):
+        yield from self._read_fixes()
+        if not any(self._files.get(role) for role in (*_BETWEEN_ROBOTS, "fixes")):
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(report.unread.items())[:2])
-            needed = ", ".join(f"{role}.csv" for role in _BETWEEN_ROBOTS)
+            needed = ", ".join(f"{role}.csv" for role in (*_BETWEEN_ROBOTS, "fixes"))
             raise LogError(self._path, None, f"the log has no measurements between robots; add one of {needed}{unread}")
         for table in self._own_sensor_tables("heights", layouts.HEIGHTS):
             yield from sensor_tables.heights(table, report)
         for table in self._own_sensor_tables("imu", layouts.GYRO):
             yield from sensor_tables.yaw_rates(table, report)
+
+    def _read_fixes(self) -> Iterator[Measurement]:
+        if not (files := self._files.get("fixes")):
+            return
+        settings = overlay(self._team.configuration, self._fix_settings)
+        configuration = merge(Configuration(), settings, str(self._team_path))
+        for file in list(files):
+            if reason := self._find_reason_to_skip_fixes(file, configuration):
+                self._report.unread[str(file.path.relative_to(self._path))] = reason
+                files.remove(file)
         for table in self._tables("fixes", layouts.FIXES, ["robot"]):
-            settings = overlay(self._team.configuration, self._fix_settings)
-            yield from read_fixes(table, merge(Configuration(), settings, str(self._team_path)), report)
+            yield from read_fixes(table, configuration, self._report)
+
+    def _find_reason_to_skip_fixes(self, file: TableFile, configuration: Configuration) -> str | None:
+        """Return why a file of fixes is not read, or None. A log may hold its GNSS only for reference."""
+        has_other_name = bool(file.qualifier) and not self._robot_in(file.qualifier)
+        try:
+            table = read_table(file.path, layouts.FIXES)
+        except LogError as error:
+            return error.what if has_other_name and not file.qualifier.isdigit() else None
+        if lacks_origin(table, configuration):
+            return NEEDS_ORIGIN
+        if has_other_name and "robot" not in table:
+            return "it names no robot; add a column `robot`, or use a name such as fixes_r1.csv"
+        return None
 
     def _own_sensor_tables(self, role: str, layout: Layout) -> Iterator[Table]:
         """Yield the tables of heights or gyro samples, and those from PX4's files for the robots that have none."""

@@ -125,9 +125,18 @@ _OF_FIX = (
 )
 # A receiver's `heading` is clockwise from north, so that name is no alias beside latitude and longitude.
 _OF_GNSS = (Column("theta", "θ", units=ANGLE), Column("status", "*status.status"))
+POSE_COVARIANCE = tuple(Column(f"pose_covariance{k}", f"*pose.covariance{k}") for k in (0, 1, 5, 7, 11, 35))
+"""The planar entries of an exported ROS pose's covariance, in the order of ``COVARIANCE``."""
+GNSS_COVARIANCE = tuple(Column(f"position_covariance{k}", f"*position_covariance{k}") for k in (0, 1, 4))
+GNSS_COVARIANCE_TYPE = Column("position_covariance_type", "*position_covariance_type")
+_OF_POSE = (THETA, Column("frame_id", "*header.frame_id", "text"), *POSE_COVARIANCE)
 FIXES = (
-    Layout("t,robot,x,y,theta,sigma,heading_sigma", (T, X, Y), (THETA, *_OF_FIX, *_COORDINATES)),
-    Layout("t,robot,latitude,longitude,sigma", (T, *_COORDINATES), (*_OF_GNSS, *_OF_FIX)),
+    Layout("t,robot,x,y,theta,sigma,heading_sigma", (T, X, Y), (*_OF_POSE, *_OF_FIX, *_COORDINATES)),
+    Layout(
+        "t,robot,latitude,longitude,sigma",
+        (T, *_COORDINATES),
+        (*_OF_GNSS, *_OF_FIX, *GNSS_COVARIANCE, GNSS_COVARIANCE_TYPE),
+    ),
 )
 _BETWEEN_ROBOTS = {
     "range": Layout(

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import cmath
+import re
 from collections.abc import Sequence
 from dataclasses import replace
-from math import cos, hypot, isfinite, sin
+from math import cos, hypot, inf, isfinite, pi, sin
 
 import numpy as np
 from pymap3d import geodetic2enu
@@ -13,7 +14,7 @@ from pymap3d import geodetic2enu
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.text import nearest, quoted
-from dgorl.measurements import Fix
+from dgorl.measurements import SMALLEST_SIGMA, Fix
 
 DOCK_SIGMA = (0.05, 0.03)
 """The standard deviations of a robot's pose in a dock, in meters and radians, unless it states others."""
@@ -23,11 +24,19 @@ LARGEST_HEADING = 6.3
 """A larger heading is more than a turn in radians, and may be in degrees."""
 FARTHEST_M = 100e3
 """A site is smaller than this. Farther from the origin, the tangent plane would also distort distances."""
+LEAST_VARIANCE = SMALLEST_SIGMA**2
+"""A smaller variance is a rounded zero, as from a particle filter whose particles all coincide."""
+_WORLD_FRAME = re.compile("map|world|earth|utm", re.IGNORECASE)
 
+TOO_FAR = f"fix that is more than {FARTHEST_M / 1000:.0f} km from the origin"
 NOT_A_NUMBER = "fix whose x or y is empty, NaN or infinite"
 NO_SOLUTION = "fix without a GNSS solution"
 NO_UNCERTAINTY = "fix whose sigma or covariance is zero, NaN or infinite (state its true uncertainty)"
 NEEDS_ORIGIN = "latitude and longitude need the world frame's `origin: [latitude, longitude]` in team.yaml"
+
+
+class FarFixError(MeasurementError):
+    """GNSS coordinates lie far from the site. One such fix is an outlier, but many show a wrong ``origin``."""
 
 
 def invalid_fix(position: Sequence[float | None], spreads: Sequence[float | None], *, is_gnss: bool) -> str | None:
@@ -44,6 +53,11 @@ def invalid_fix(position: Sequence[float | None], spreads: Sequence[float | None
     return None
 
 
+def round_variances(variances: Sequence[float]) -> list[float]:
+    """Return the variances of a ROS message, with 0 for those that are negligible or negative."""
+    return [0.0 if value < LEAST_VARIANCE else value for value in variances]
+
+
 def variances_of(covariance: Sequence[float] | None) -> tuple[float, ...]:
     """Return the diagonal of an upper triangle with three or six entries, and nothing for any other."""
     match covariance:
@@ -52,6 +66,37 @@ def variances_of(covariance: Sequence[float] | None) -> tuple[float, ...]:
         case (xx, _, yy):
             return xx, yy
     return ()
+
+
+def is_drifting_frame(frame: str, odometry_frame: str = "") -> bool:
+    """Return whether a frame is that of a robot's odometry, which drifts and has another origin on each robot."""
+    name = frame.rpartition("/")[2]
+    is_own = bool(name) and frame.lstrip("/") == odometry_frame.lstrip("/")
+    return "odom" in name.lower() or (is_own and not _WORLD_FRAME.search(name))
+
+
+def has_heading(position_variance: float, heading_variance: float, *, is_identity: bool) -> bool:
+    """Return whether the orientation of a ROS pose was measured. The variances are 0 if it states none.
+
+    Sources of positions give the heading a variance that is zero or huge, or leave the quaternion at the identity.
+    """
+    if LEAST_VARIANCE <= heading_variance < pi**2:
+        return True
+    return position_variance < LEAST_VARIANCE and heading_variance < LEAST_VARIANCE and not is_identity
+
+
+def gnss_covariance(xx: float, xy: float, yy: float, *, is_known: bool) -> tuple[float, ...] | None:
+    """Return a NavSatFix's covariance for east and north, or None if its entries are only placeholders.
+
+    ``is_known`` follows the message's covariance type. Some drivers state a covariance without setting that type, and
+    others write zeros or -1.
+    """
+    return (xx, xy, yy) if is_known or all(LEAST_VARIANCE <= each < inf for each in (xx, yy)) else None
+
+
+def are_outliers(far: int, total: int) -> bool:
+    """Return whether a recording's ``far`` fixes are left out. If they are most of all, the ``origin`` is wrong."""
+    return 2 * far <= total
 
 
 def dock_fix(robot: str, stamp: float, dock: str, configuration: Configuration) -> Fix:
@@ -71,12 +116,12 @@ def project_gnss(fix: Fix, configuration: Configuration) -> Fix:
         raise MeasurementError(NEEDS_ORIGIN)
     given = f"latitude {fix.x:.10g} and longitude {fix.y:.10g}"
     if abs(fix.x) > 90 or abs(fix.y) > 360:
-        raise MeasurementError(f"{given} are impossible; give both in decimal degrees, and check their order")
+        raise FarFixError(f"{given} are impossible; give both in decimal degrees, and check their order")
     latitude, longitude, altitude = (*configuration.origin, 0.0)[:3]
     east, north, up = geodetic2enu(fix.x, fix.y, altitude, latitude, longitude, altitude)
     if (distance := hypot(east, north, up)) > FARTHEST_M:
         remedy = "check that `origin` is [latitude, longitude] of this site, and that all are in decimal degrees"
-        raise MeasurementError(f"{given} are {distance / 1000:.0f} km from the origin; {remedy}")
+        raise FarFixError(f"{given} are {distance / 1000:.0f} km from the origin; {remedy}")
     turn = -configuration.origin_yaw
     position = complex(east, north) * cmath.rect(1.0, turn)
     antennas = configuration.gnss_antennas

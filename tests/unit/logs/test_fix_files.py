@@ -83,7 +83,8 @@ def test_rows_without_a_measurement_are_counted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "remedy"), [("t,robot,lat,lon\n1,r1,48,11\n", "origin"), ("t,robot,x,y,yaw\n1,r1,1,1,90\n", "theta_deg")]
+    ("text", "remedy"),
+    [("t,robot,x,y,lat,lon\n1,r1,,,48,11\n", "origin"), ("t,robot,x,y,yaw\n1,r1,1,1,90\n", "theta_deg")],
 )
 def test_an_unclear_row_is_refused_with_a_remedy(tmp_path: Path, text: str, remedy: str) -> None:
     with pytest.raises(LogError, match=rf"fixes.csv:2.*{remedy}"):
@@ -143,3 +144,104 @@ def test_gnss_needs_an_origin_and_takes_its_antenna_from_tf(tmp_path: Path) -> N
     (fix,) = fixes_in(log)
     assert (fix.y, *fix.antenna) == pytest.approx((111.19, 0.4, 0), abs=0.01)
     assert log.skipped["fix without a GNSS solution on /fix"] == 2
+
+
+def read_gnss_bag(folder: Path, rows: list[dict]) -> Log:
+    messages = [team.record("/fix", "sensor_msgs/msg/NavSatFix", k, row) for k, row in enumerate(rows)]
+    (folder / "map.yaml").write_text(topic_map("/fix"))
+    (folder / "site.yaml").write_text("origin: [48, 11]")
+    bag = team.write(folder / f"bag{len(rows)}", [*team.odometry(), *messages])
+    return formats.read(bag, bag=BagOptions(map=folder / "map.yaml", config=folder / "site.yaml"))
+
+
+@pytest.mark.parametrize(("variance", "sigma"), [(-1.0, 2.5), (nan, 2.5), (0.0, 2.5), (0.04, None)])
+def test_placeholders_for_an_unknown_gnss_covariance_give_the_default(tmp_path: Path, variance, sigma) -> None:
+    row = {"latitude": 48.001, "longitude": 11.0, "position_covariance": np.diag([variance] * 3).ravel()}
+    assert [fix.sigma for fix in fixes_in(read_gnss_bag(tmp_path, [row]))] == [sigma]
+
+
+@pytest.mark.parametrize("far", [(48.0, 0.0), (480.0, 11.0)])
+def test_far_fixes_are_left_out_unless_they_are_the_majority(tmp_path: Path, far: tuple[float, float]) -> None:
+    def read_as_table(points: list[tuple[float, float]]) -> Log:
+        text = "t,robot,lat,lon\n" + "".join(f"{k},r1,{a},{b}\n" for k, (a, b) in enumerate(points))
+        return read_table(tmp_path / str(len(points)), text, origin=[48, 11])
+
+    def read_as_bag(points: list[tuple[float, float]]) -> Log:
+        return read_gnss_bag(tmp_path, [{"latitude": a, "longitude": b} for a, b in points])
+
+    near = 48.001, 11.0
+    for read in (read_as_table, read_as_bag):
+        log = read([far, near, near, near])
+        assert len(fixes_in(log)) == 3
+        assert [count for reason, count in log.skipped.items() if "100 km" in reason] == [1]
+        with pytest.raises(LogError, match="decimal degrees"):
+            read([far, near, far])
+
+
+@pytest.mark.parametrize(
+    ("frame", "odometry_frame", "options", "count"),
+    [
+        ("odom", "odom", "", 0),
+        ("ugv1/odom", "odom", "", 0),
+        ("camera_init", "camera_init", "", 0),
+        ("odom", "odom", ", frame: odom", 1),
+        ("map", "map", "", 1),
+        ("hall", "odom", "", 1),
+    ],
+)
+def test_the_odometry_frame_is_not_the_world(tmp_path: Path, frame, odometry_frame, options, count) -> None:
+    pose = team.record("/at", AMCL, 3, team.spatial((1, 2, 1)) | COVARIANCE | {"header.frame_id": frame})
+    messages = [*team.odometry(frames=(odometry_frame, "base_link")), pose]
+    log = team.read(tmp_path, messages, topic_map(f"{{topic: /at{options}}}"))
+    assert len(fixes_in(log)) == count
+    assert ("odometry frame" in str(log.skipped)) == (count == 0)
+
+
+@pytest.mark.parametrize(("yaw", "options", "theta"), [(0, "", None), (0, ", heading: true", 0), (1, "", 1)])
+def test_an_identity_quaternion_without_a_variance_is_no_heading(tmp_path: Path, yaw, options, theta) -> None:
+    messages = [*team.odometry(), team.record("/at", AMCL, 3, team.spatial((1, 2, yaw)))]
+    (fix,) = fixes_in(team.read(tmp_path, messages, topic_map(f"{{topic: /at, sigma: 0.3{options}}}")))
+    assert fix.theta == pytest.approx(theta)
+
+
+@pytest.mark.parametrize("name", ["field.{}{}", "/topic/{}[{}]", "{}_{}", "{}.{}"])
+def test_an_exported_topic_is_read_like_a_bag(tmp_path: Path, name: str) -> None:
+    header = ["t,robot,header.frame_id,x,y,qz,qw", *(name.format("pose.covariance", k) for k in range(36))]
+    rows = [("map", 0.04, 0.01), ("map", 9999, 9999), ("map", 0.04, 0), ("map", 0, 0), ("odom", 0.04, 0.01)]
+    lines = [
+        [f"{k},r1,{frame},{k},2,0,1", *map(str, np.diag([xx, xx, 0, 0, 0, tt]).ravel())]
+        for k, (frame, xx, tt) in enumerate(rows)
+    ]
+    log = read_table(tmp_path / "pose", "".join(",".join(line) + "\n" for line in (header, *lines)))
+    assert [fix.covariance for fix in fixes_in(log)] == [(0.04, 0, 0, 0.04, 0, 0.01), (9999, 0, 9999), (0.04, 0, 0.04)]
+    header = ["t,robot,lat,lon,position_covariance_type", *(name.format("position_covariance", k) for k in range(9))]
+    text = ",".join(header) + "\n1,r1,48,11,2,0.04,0,0,0,0.09,0,0,0,1\n2,r1,48,11,0,-1,0,0,0,0,0,0,0,0\n"
+    stated, unknown = fixes_in(read_table(tmp_path / "gnss", text, origin=[48, 11]))
+    assert (stated.covariance, unknown.sigma) == ((0.04, 0, 0.09), 2.5)
+
+
+def test_plotjuggler_names_a_covariance_by_row_and_column(tmp_path: Path) -> None:
+    names = ",".join(f"/at/pose/covariance/[{pair}]" for pair in ("0;0", "0;1", "1;1", "1;5", "5;5"))
+    (fix,) = fixes_in(read_table(tmp_path, f"t,robot,x,y,yaw,{names}\n1,r1,1,2,0.5,4,1,9,0.1,0.25\n"))
+    assert fix.covariance == (4, 1, 0, 9, 0.1, 0.25)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "settings", "reason"),
+    [
+        ("gps_fixes.csv", "time,lat,lon\n1,48,11\n", {}, "origin"),
+        ("fixes.csv", "t,robot,lat,lon\n1,r1,48,11\n", {}, "origin"),
+        ("gps_fixes.csv", "time,lat,lon\n1,48,11\n", {"origin": [48, 11]}, "names no robot"),
+        ("gps_fixes.csv", "time,lat,lon\n1,48°N,11°E\n2,48°N,11°E\n", {}, "number"),
+    ],
+)
+def test_a_gnss_file_that_cannot_be_used_does_not_stop_a_log(tmp_path: Path, name, text, settings, reason) -> None:
+    log = read_table(tmp_path, text, name, **settings)
+    assert reason in log.unread[name]
+    assert not fixes_in(log)
+
+
+def test_fixes_can_replace_the_measurements_between_robots(tmp_path: Path) -> None:
+    read_table(tmp_path, "t,robot,x,y\n1,r1,1,2\n1,r2,3,4\n")
+    (tmp_path / "ranges.csv").unlink()
+    assert len(fixes_in(formats.read(tmp_path))) == 2

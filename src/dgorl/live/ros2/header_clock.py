@@ -21,7 +21,9 @@ class HeaderClock:
     def __init__(self, *, may_shift: bool) -> None:
         self.backlog_ns = 0
         """How long ago the last message was measured when it arrived."""
-        self._may_shift, self._shift_ns = may_shift, 0
+        self.shift_ns = 0
+        """What is added to the timestamps at present."""
+        self._may_shift = may_shift
         self._steady: tuple[int, int, int] | None = None
         """The arrival time since which the delay has been steady, and the least and the largest delay since then."""
 
@@ -35,10 +37,10 @@ class HeaderClock:
             since, least, largest = arrival_ns, delay, delay
         self._steady = since, least, largest
         if not self._may_shift:
-            self._shift_ns = 0
-        elif not 0 <= delay - self._shift_ns <= LONGEST_BACKLOG_NS:  # The least delay is the truest.
-            self._shift_ns = delay
-        elif delay - self._shift_ns > OTHER_CLOCK_NS and arrival_ns - since >= STEADY_NS:
-            self._shift_ns = least
-        self.backlog_ns = delay - self._shift_ns
-        return stamp_ns + self._shift_ns
+            self.shift_ns = 0
+        elif not 0 <= delay - self.shift_ns <= LONGEST_BACKLOG_NS:  # The least delay is the truest.
+            self.shift_ns = delay
+        elif delay - self.shift_ns > OTHER_CLOCK_NS and arrival_ns - since >= STEADY_NS:
+            self.shift_ns = least
+        self.backlog_ns = delay - self.shift_ns
+        return stamp_ns + self.shift_ns

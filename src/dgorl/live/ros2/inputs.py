@@ -271,6 +271,9 @@ class Inputs:
             skipped[f"various problems on {topic}"] = total
 
     def _forward(self, topic: str, sensor: TopicSensor, raw: bytes, arrival_ns: int) -> None:
+        source = self._map.robots[self._settings.robot].odometry
+        if source is not None and (odometry := self._sensors.get(source.topic)) and odometry is not sensor:
+            sensor.reader.odometry_shift_ns = odometry.reader.clock.shift_ns
         known_others, known_delays = len(sensor.other_robots), len(sensor.reader.delays)
         for line in sensor.lines(raw, arrival_ns):
             self._send_line(line)

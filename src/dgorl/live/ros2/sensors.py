@@ -12,7 +12,7 @@ from dgorl.errors import LogError, MeasurementError
 from dgorl.live.agent.own_sensors import LATE_INPUT_S, STARTUP_S
 from dgorl.live.agent.sensor_lines import fix_line, line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
-from dgorl.live.ros2.header_clock import HeaderClock
+from dgorl.live.ros2.header_clock import OTHER_CLOCK_NS, HeaderClock
 from dgorl.live.ros2.live_map import IMU
 from dgorl.live.ros2.odometry import LiveOdometry
 from dgorl.logs.bags.antennas import RADIO_SECTIONS, frame_of
@@ -76,6 +76,8 @@ class TopicReader:
         self.is_latched = entry.fix is not None and entry.fix.topic == topic and entry.fix.is_latched
         """Whether an old timestamp is normal, and no sign of another clock."""
         self.clock = HeaderClock(may_shift=bag_map.stamps is None and not entry.time_offset and not self.is_latched)
+        self.odometry_shift_ns = 0
+        """The shift of the robot's odometry. A latched topic takes it over, because its delays prove nothing."""
         self._layout: Typestore | None = None
         self._takers: list[MessageCallback] = []
         self._read_poses: PoseReader = lambda _: ()
@@ -98,6 +100,8 @@ class TopicReader:
         """Return the time of a measurement on the team's clock."""
         if not header_ns:
             return arrival_ns + self._offset_ns
+        if self.is_latched and header_ns + self.odometry_shift_ns < arrival_ns + OTHER_CLOCK_NS:
+            header_ns += self.odometry_shift_ns
         delay = arrival_ns - header_ns - self._offset_ns
         if len(self.delays) < DELAY_SAMPLES:
             self.delays.append(min(delay, delay + self._offset_ns, key=abs) * 1e-9)
@@ -205,6 +209,7 @@ class TopicSensor:
         for pose, pose_ns in poses:
             assert self._odometry is not None
             self._tree.odometry_frame = pose.child_frame
+            self._tree.odometry_parent = pose.frame
             self.odometry_frames = self.odometry_frames or (seconds(pose_ns), pose.frame, pose.child_frame)
             measurements += self._odometry.add(pose, pose_ns, has_jitter=self.reader.uses_arrival_time)
         measurements += self.reader.harvest.readings

@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 from collections import Counter
-from math import atan2, pi
+from math import atan2
 from typing import Any
 
 import numpy as np
 
 from dgorl.errors import MeasurementError
+from dgorl.io.text import brief, quoted
 from dgorl.logs.bags.antennas import antenna_in, frame_of
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import FIXES, NAV_SAT_FIX
 from dgorl.logs.bags.relative import ROS
 from dgorl.logs.bags.transforms import TransformTree, rotations_of
-from dgorl.measurements import SMALLEST_SIGMA, Fix
+from dgorl.measurements import Fix
 from dgorl.se2 import Array
-from dgorl.sensing.fixes import NO_SOLUTION, NO_UNCERTAINTY, invalid_fix
-
-LEAST_VARIANCE = SMALLEST_SIGMA**2
-"""A smaller variance is a rounded zero, as from a particle filter whose particles all coincide."""
+from dgorl.sensing.fixes import (
+    NO_SOLUTION,
+    NO_UNCERTAINTY,
+    gnss_covariance,
+    has_heading,
+    invalid_fix,
+    is_drifting_frame,
+    round_variances,
+)
 
 
 class FixReader:
@@ -43,6 +49,14 @@ class FixReader:
 
     def read(self, message: Any, stamp: float) -> Fix | None:
         """Return the fix in a message that was measured at ``stamp`` seconds, or None."""
+        frame = frame_of(message).lstrip("/")
+        is_declared = frame == (self.source.frame or "").lstrip("/")
+        if not self.is_gnss and not is_declared and is_drifting_frame(frame, self._tree.odometry_parent):
+            remedy = (
+                f"name a topic in the map's frame, or set `frame: {brief(frame)}` for this fix if all robots share it"
+            )
+            self._skipped[f"fix in the odometry frame {quoted(frame)} on {self.source.topic}; {remedy}"] += 1
+            return None
         try:
             return self._read_gnss(message, stamp) if self.is_gnss else self._read_pose(message, stamp)
         except MeasurementError as error:
@@ -54,8 +68,9 @@ class FixReader:
         if message.status.status < 0:
             raise MeasurementError(NO_SOLUTION)
         covariance = None
-        if self.source.sigma is None and (message.position_covariance_type or any(message.position_covariance)):
-            covariance = tuple(float(message.position_covariance[k]) for k in (0, 1, 4))
+        if self.source.sigma is None:
+            entries = (float(message.position_covariance[k]) for k in (0, 1, 4))
+            covariance = gnss_covariance(*entries, is_known=bool(message.position_covariance_type))
         position = float(message.latitude), float(message.longitude)
         self._check(position, covariance[::2] if covariance else ())
         antenna = antenna_in(self._tree, frame_of(message)) or (0.0, 0.0, 0.0)
@@ -74,8 +89,8 @@ class FixReader:
         if source.heading_sigma is not None:
             xt = yt = 0.0
             tt = source.heading_sigma**2
-        # Sources of positions mark the heading as unknown with a variance that is zero or huge.
-        if xx >= LEAST_VARIANCE and not LEAST_VARIANCE <= tt < pi**2:
+        q = pose.orientation
+        if not has_heading(xx, tt, is_identity=q.x == q.y == q.z == 0 and not source.heading):
             theta = None
         if source.sigma is not None or pose is message.pose:
             self._check(position, ())
@@ -85,8 +100,7 @@ class FixReader:
         return Fix(self._robot, stamp, *position, theta, covariance=covariance, antenna=antenna)
 
     def _check(self, position: tuple[float, float], variances: tuple[float, ...]) -> None:
-        rounded = [0.0 if value < LEAST_VARIANCE else value for value in variances]
-        if reason := invalid_fix(position, rounded, is_gnss=self.is_gnss):
+        if reason := invalid_fix(position, round_variances(variances), is_gnss=self.is_gnss):
             raise MeasurementError(reason)
 
 

@@ -148,7 +148,7 @@ class _Reader:
     def _fix(self, key: str, value: Any) -> FixSource | None:
         if value is None or isinstance(value, str):
             return None if value is None else FixSource(value)
-        data = dict(self._mapping(key, value, ("topic", *FIX_SIGMAS, *FIX_SWITCHES)))
+        data = dict(self._mapping(key, value, ("topic", "frame", *FIX_SIGMAS, *FIX_SWITCHES)))
         options = {name: data.pop(name) for name in (*FIX_SIGMAS, *FIX_SWITCHES) if name in data}
         for name, given in options.items():
             if name in FIX_SWITCHES and not isinstance(given, bool):

@@ -89,6 +89,7 @@ class FixSource:
 
     ``sigma`` and ``heading_sigma`` replace the messages' covariance, and ``heading`` can turn their headings off.
     ``owns_tf`` says whether the source publishes the transform to ``odom``, which is assumed for all but GNSS.
+    ``frame`` declares that a frame is the world although it looks like that of the odometry.
     """
 
     topic: str
@@ -98,6 +99,7 @@ class FixSource:
     hold: bool | None = None
     latched: bool | None = None
     owns_tf: bool | None = None
+    frame: str | None = None
 
     @property
     def is_held(self) -> bool:

@@ -15,7 +15,7 @@ from dgorl.logs.bags.robot_motion import Account, Stream, whole_messages
 from dgorl.logs.bags.stamps import seconds
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import Fix, Movement, known_at
-from dgorl.sensing.fixes import project_gnss
+from dgorl.sensing.fixes import TOO_FAR, FarFixError, are_outliers, project_gnss
 from dgorl.sensing.held_fix import STARTUP_S, FixRepeater
 
 
@@ -42,10 +42,25 @@ class RobotFixes:
             self._skipped[f"fix from before the odometry on {self.source.topic}"] += early
         if self._reader.is_gnss:
             try:
-                fixes = [project_gnss(fix, configuration) for fix in fixes]
+                fixes = self._project(fixes, configuration)
             except MeasurementError as error:
                 raise self._map.error(self._key, f"{error}; a bag takes that setting from --config") from error
         return [*fixes, *_repeat(fixes, odometry)] if self.source.is_held else fixes
+
+    def _project(self, fixes: Sequence[Fix], configuration: Configuration) -> list[Fix]:
+        """Return GNSS fixes in the world frame, without the outliers. Raises MeasurementError."""
+        projected = []
+        errors = []
+        for fix in fixes:
+            try:
+                projected.append(project_gnss(fix, configuration))
+            except FarFixError as error:
+                errors.append(error)
+        if not are_outliers(len(errors), len(fixes)):
+            raise errors[0]
+        if errors:
+            self._skipped[f"{TOO_FAR} on {self.source.topic}"] += len(errors)
+        return projected
 
     def _take(self, message: Any, stamp: int) -> None:
         if fix := self._reader.read(message, seconds(stamp) + self._time_offset):

@@ -148,7 +148,9 @@ class RobotMotion:
 
         if is_odometry:
             first = (item for message, _, sender in bag.sample([topic])[topic] for _, item in select(message, sender))
-            self.tree.odometry_frame = next((sample.child_frame for sample in first), "")
+            if (sample := next(first, None)) is not None:
+                self.tree.odometry_frame = sample.child_frame
+                self.tree.odometry_parent = sample.frame
         trajectory = self._trajectories[key] = Trajectory(for_type(source, bag.topics[topic].type), self.tree)
         robot = self._name if is_odometry else None
         return Stream(f"the {key} of {self._name} ({topic})", topic, robot, select, take, is_odometry)

@@ -40,11 +40,13 @@ def is_odometry_frame(frame: str) -> bool:
 class TransformTree:
     """The fixed transforms of one robot, as published on ``/tf_static``.
 
-    ``odometry_frame`` is the frame whose pose the robot's odometry reports, once that is known.
+    ``odometry_frame`` is the frame whose pose the robot's odometry reports, and ``odometry_parent`` the frame in which
+    it does so, once they are known.
     """
 
     def __init__(self, robot: str = "") -> None:
         self.odometry_frame = ""
+        self.odometry_parent = ""
         self._base = re.compile(rf"(.*/|{re.escape(robot)}_)?base(_link|_footprint)?")
         self._parents: dict[str, tuple[str, Array]] = {}
 

@@ -31,6 +31,7 @@ from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
+from tests.support.bags import team as bags
 from tests.support.bags.recorder import message, odometry, store
 from tests.support.commandline import command
 from tests.support.ros2.inbox import Inbox
@@ -420,3 +421,18 @@ def test_a_gateway_and_a_tag_read_ranges_and_publish_in_the_team_frame(tmp_path:
     (pose,) = node.published[f"/dgorl/{agent}/badge/pose"]
     assert (pose["header"]["frame_id"], pose["pose"]["pose"]["position"]) == ("team", {"x": 3.0, "y": -1.0, "z": 1.2})
     assert "a3/anchor" in {marker.get("ns") for marker in node.published[f"/dgorl/{agent}/markers"][0]["markers"]}
+
+
+@pytest.mark.parametrize("ahead", [5.0, -5.0, -3600.0])
+def test_a_latched_fix_gets_the_clock_shift_of_the_odometry(tmp_path: Path, ahead: float) -> None:
+    amcl = "geometry_msgs/msg/PoseWithCovarianceStamped"
+    node = FakeNode({"/odom": "nav_msgs/msg/Odometry", "/amcl_pose": amcl})
+    sent = list[bytes]()
+    now = [0.0]
+    topics = live_map(tmp_path, {"r1": {"odometry": "/odom", "fix": {"topic": "/amcl_pose", "sigma": 0.1}}})
+    Inputs(BridgeSettings("r1", [], topics, now=lambda: now[0]), node, sent.append, subscribe_early=True).poll()
+    for k in range(100):
+        now[0] = bags.stamp(k) * 1e-9 - ahead
+        node.deliver("/odom", odometry(bags.types(), bags.stamp(k), 0.05 * k, 0.0, 0.0))
+    node.deliver("/amcl_pose", bags.record("", amcl, 99, bags.spatial((5, 0, 1))).message)
+    assert json.loads(sent[-1])["stamp"] == pytest.approx(now[0], abs=0.01)
