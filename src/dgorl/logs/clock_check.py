@@ -29,13 +29,17 @@ _MOST_STEPS, _MOST_STEP_SHARE = 10, 0.05
 """A stream is unsorted if it steps back more often than this, and in more than this share of its rows."""
 _LEAST_ROWS = 5
 """Fewer rows are late arrivals, and not a period of their own."""
-_GAP_PERIODS = 20.0
-"""A stream has a gap if it misses this many rows."""
 _ROUGHER, _ROUGHER_BETWEEN_FILES = 2.0, 6.0
 """Two periods hold different motions if sorting them together makes the values change this many times as much.
 
-Two files may hold the two ends of one link, whose radios have different offsets.
+Two files more often hold different sources, so they need stronger evidence.
 """
+_LARGEST_OFFSETS = {"range": 3.0, "rssi": 30.0}
+"""The two ends of a link, its channels and its NLOS rows may differ by a constant of this many meters or dB."""
+_CONTINUOUS = 3.0
+"""One row continues another if they differ by at most this many times the usual change from row to row."""
+_LONGEST_PAUSE_S = 3600.0
+"""A longer pause between swapped parts is taken for a restart, whatever their values are."""
 _DOUBLED_RATE = 1.6
 """Odometry has one source, so a period with this many times the usual number of rows was recorded twice."""
 _COUNTER_BITS = (16, 24, 31, 32, 40)
@@ -54,6 +58,8 @@ class _Stream(NamedTuple):
     lines: NDArray[np.int64]
     stamps: Array
     values: Array
+    largest_offsets: Array
+    """The constant (K,) by which two sources of the same motion may differ."""
 
     def take(self, rows: slice | NDArray[np.bool_] | NDArray[np.intp]) -> _Stream:
         return self._replace(lines=self.lines[rows], stamps=self.stamps[rows], values=self.values[rows])
@@ -73,7 +79,7 @@ class ClockCheck:
         """Raise LogError at the first line at which the clock of a table went back. A doubtful step gets a note."""
         errors = list[LogError]()
         doubtful_lines = list[int]()
-        for stream in _split_into_streams(table, ticks_per_second):
+        for stream in map(_oldest_first, _split_into_streams(table, ticks_per_second)):
             for before, after in _split_at_steps(stream):
                 if error := _judge_step(stream, before, after, ticks_per_second, is_odometry=is_odometry):
                     errors.append(error)
@@ -92,7 +98,7 @@ class ClockCheck:
     def _compare_with_other_files(self, layout: Layout, stream: _Stream) -> Iterator[LogError]:
         earlier = self._earlier[layout, stream.name, stream.values.shape[1]]
         for other in earlier:
-            if (shared := _find_overlap(other, stream)) and _is_rougher_when_sorted(*shared, _ROUGHER_BETWEEN_FILES):
+            if (shared := _find_overlap(other, stream)) and _has_other_motion(other, stream, _ROUGHER_BETWEEN_FILES):
                 yield shared[1].error(
                     f"time runs backwards for {stream.name}: {other.path.name} has other values for the same period; "
                     "if the logger restarted, correct the timestamps, or put the two files into separate logs"
@@ -127,17 +133,24 @@ def check_resolution(table: Table, ticks_per_second: int) -> None:
 def _split_into_streams(table: Table, ticks_per_second: int) -> Iterator[_Stream]:
     names = [table.texts[key] for key in ("robot", "from", "from_antenna", "to", "to_antenna") if key in table]
     unmeasured = {"t", "start", "end", "sigma", "variance", layouts.NLOS_PROBABILITY.name}
-    measured = [c for key, c in table.numbers.items() if key not in unmeasured and np.isfinite(c).any()]
+    measured = {key: c for key, c in table.numbers.items() if key not in unmeasured and np.isfinite(c).any()}
     if not measured:
         return
     # Clipping keeps the sums of corrupt values finite, which a later check refuses.
-    values = np.nan_to_num(np.column_stack(measured)).clip(-1e100, 1e100)
+    values = np.nan_to_num(np.column_stack(list(measured.values()))).clip(-1e100, 1e100)
+    largest_offsets = np.array([_LARGEST_OFFSETS.get(key, 0.0) for key in measured])
     stamps = table.numbers["t" if "t" in table else "start"].clip(-1e100, 1e100) / ticks_per_second
     order = np.lexsort([column.codes for column in names])
     is_new = np.any([np.diff(column.codes[order]) for column in names], axis=0)
     for rows in np.split(order, np.flatnonzero(is_new) + 1):
         name = "/".join(filter(None, (column[rows[0]] for column in names)))
-        yield _Stream(name, table.path, table.lines[rows], stamps[rows], values[rows])
+        yield _Stream(name, table.path, table.lines[rows], stamps[rows], values[rows], largest_offsets)
+
+
+def _oldest_first(stream: _Stream) -> _Stream:
+    """Return a stream in reverse if it was written newest first."""
+    steps = np.diff(stream.stamps)
+    return stream.take(slice(None, None, -1)) if np.sum(steps < 0) > 2 * np.sum(steps > 0) else stream
 
 
 def _split_at_steps(stream: _Stream) -> Iterator[tuple[_Stream, _Stream]]:
@@ -173,17 +186,44 @@ def _judge_step(
         stamps = np.concatenate([part.stamps for part in shared])
         spacing = np.median(np.diff(np.unique(stream.stamps)))
         is_doubled = is_odometry and len(stamps) * spacing > _DOUBLED_RATE * np.ptp(stamps)
-        if is_doubled or _is_rougher_when_sorted(*shared, _ROUGHER):
+        if is_doubled or _has_other_motion(before, after, _ROUGHER):
             return after.error(f"{what}, and that period has other rows already; {remedy}")
-    elif 0 <= first < PAUSE and _gap_after(after, stream) > max(_GAP_PERIODS * period, _STEP_S):
+    elif 0 <= first < PAUSE and _is_restart(stream, before, after):
         return after.error(f"{what}, as if the clock had begun again; {remedy}")
     return None
 
 
-def _gap_after(part: _Stream, stream: _Stream) -> float:
-    """Return the seconds from the end of a part to the next row of its stream, or 0 if there is none."""
-    later = stream.stamps[stream.stamps > part.stamps.max()]
-    return float(later.min() - part.stamps.max()) if len(later) else 0.0
+def _is_restart(stream: _Stream, before: _Stream, after: _Stream) -> bool:
+    """Return whether a part that precedes the one before it was recorded later, and not just swapped around a pause."""
+    later = stream.stamps[stream.stamps > after.stamps.max()]
+    pause = float(later.min() - after.stamps.max()) if len(later) else 0.0
+    if pause > _LONGEST_PAUSE_S:
+        return True
+    if pause <= PAUSE or _is_continued(after, before):
+        return False
+    return _is_continued(before, after) or bool(pause > np.ptp(before.stamps) + np.ptp(after.stamps))
+
+
+def _is_continued(one: _Stream, other: _Stream) -> bool:
+    """Return whether the first values of ``other`` continue the last ones of ``one``."""
+    changes = np.concatenate([np.abs(np.diff(part.values, axis=0)).sum(axis=1) for part in (one, other)])
+    return bool(np.abs(other.values[0] - one.values[-1]).sum() <= _CONTINUOUS * np.percentile(changes, 75))
+
+
+def _has_other_motion(one: _Stream, other: _Stream, factor: float) -> bool:
+    """Return whether two streams show different motions in the period that both cover."""
+    shared = _find_overlap(one, other)
+    if shared is None or not _is_rougher_when_sorted(*shared, factor):
+        return False
+    a, b = shared
+    # A clock that is set back during a steady motion causes a constant offset too, but only around its step.
+    is_brief = 2 * np.ptp(a.stamps) < max(np.ptp(one.stamps), np.ptp(other.stamps))
+    if is_brief and _is_continued(one, other):
+        return True
+    order = np.argsort(a.stamps)
+    expected = np.column_stack([np.interp(b.stamps, a.stamps[order], column[order]) for column in a.values.T])
+    offsets = np.median(b.values - expected, axis=0).clip(-a.largest_offsets, a.largest_offsets)
+    return _is_rougher_when_sorted(a, b._replace(values=b.values - offsets), factor)
 
 
 def _find_overlap(one: _Stream, other: _Stream) -> tuple[_Stream, _Stream] | None:

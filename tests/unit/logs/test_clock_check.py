@@ -92,3 +92,30 @@ def test_the_unit_of_stored_logs_is_never_guessed(tmp_path: Path, period: float)
     assert dgorl.open(tmp_path / "converted").measurements[-1].stamp == 100 * period
     (tmp_path / "converted" / ".dgorl-files").unlink()
     assert dgorl.open(tmp_path / "converted").measurements[-1].stamp == 100 * period
+
+
+def with_offset(rows: list[str], meters: float, delay: float = 0.0) -> list[str]:
+    cells = (row.split(",") for row in rows)
+    return [f"{float(t) + delay},{a},{b},{float(value) + meters:.3f}\n" for t, a, b, value in cells]
+
+
+@pytest.mark.parametrize(
+    "tables",
+    [
+        lambda rows: {"ranges": (rows[:100] + rows[120:])[::-1]},
+        lambda rows: {"ranges": rows[340:] + rows[:260]},
+        lambda rows: {"ranges": with_offset(rows[300:], 0.0, 600.0) + rows[:300]},
+        lambda rows: {"ranges": rows + with_offset(rows, 0.5, 0.1)},
+        lambda rows: {"ranges": [row for k, row in enumerate(rows) if k % 3] + with_offset(rows[::3], 1.5)},
+        lambda rows: {"ranges_1": rows, "ranges_2": with_offset(rows, 1.0, 0.1)},
+    ],
+    ids=["newest first", "swapped around a dropout", "swapped around a pause", "both ends", "by NLOS", "two files"],
+)
+def test_parts_with_the_same_motion_are_merged(tmp_path: Path, tables: Callable) -> None:
+    files = tables(rows_of(float))
+    assert len(read(tmp_path, **files).measurements) == sum(map(len, files.values()))
+
+
+def test_a_restart_is_found_in_a_table_that_is_newest_first(tmp_path: Path) -> None:
+    with pytest.raises(dgorl.LogError, match="time runs backwards"):
+        read(tmp_path, ranges=rows_of(lambda t: 2 + t % 80.01)[::-1])
