@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
+from dgorl.io.dates import date_suffix
 from dgorl.logs.bags import axes
 from dgorl.logs.bags.mapping import PoseSource
 from dgorl.logs.bags.pose_messages import PoseSample
@@ -126,15 +127,25 @@ class Trajectory:
         return np.column_stack([list(map(seconds, stamps[kept].tolist())), geometry.base_poses(rows[kept])]), geometry
 
     def check_publishers(self) -> None:
-        """Raise TrajectoryError if the poses come from several publishers."""
+        """Raise TrajectoryError if the poses come from several publishers, or from two periods of one clock."""
         stamps, rows = self.rows()
-        positions = rows[np.argsort(stamps, kind="stable"), _POSITION]
-        if self._source.use != Form.TWISTS and _is_interleaved(positions[~np.isnan(positions[:, 0])]):
+        order = np.argsort(stamps, kind="stable")
+        order = order[~np.isnan(rows[order, _POSITION.start])]
+        positions = rows[order, _POSITION]
+        if self._source.use == Form.TWISTS or not _is_interleaved(positions):
+            return
+        if (repeated := _find_repeated_period(positions)) is not None:
+            first, last = (seconds(int(stamps[order[k]])) for k in repeated)
             raise TrajectoryError(
-                f"the poses on {self._source.topic} alternate between trajectories, so it has several publishers. "
-                "Select one with `frame`, `child_frame` or (ROS 1) `publisher`. If they all describe this robot, you "
-                "can use its twist: `v: twist.twist.linear.x, omega: twist.twist.angular.z`"
+                f"the clock was set back: {self._source.topic} has two parts of one trajectory for the time from "
+                f"t = {first:.1f} to {last:.1f} s{date_suffix(first, last)}. Cut that period out of the "
+                "bag, and set the clock before you record"
             )
+        raise TrajectoryError(
+            f"the poses on {self._source.topic} alternate between trajectories, so it has several publishers. "
+            "Select one with `frame`, `child_frame` or (ROS 1) `publisher`. If they all describe this robot, you "
+            "can use its twist: `v: twist.twist.linear.x, omega: twist.twist.angular.z`"
+        )
 
     def geometry(self) -> Geometry:
         """Return the geometry from the topic map, TF, the frame names or the motion. Raises TrajectoryError."""
@@ -193,6 +204,33 @@ def downsampled_indices(stamps: Stamps) -> list[int]:
         if not kept or stamp - times[kept[-1]] >= THINNED_S * 1e9:
             kept.append(k)
     return kept
+
+
+def _find_repeated_period(positions: Array) -> tuple[int, int] | None:
+    """Return the first and the last index at which interleaved positions (N, 3) are two parts of one trajectory.
+
+    If a clock was set back, the second part begins where the first one ends. Returns None otherwise.
+    """
+    steps = np.diff(positions, axis=0)
+    lengths = np.linalg.norm(steps, axis=1)
+    is_long = lengths > _ZIGZAG_M
+    turns = np.flatnonzero(is_long[1:] & is_long[:-1] & (np.sum(steps[1:] * steps[:-1], axis=1) < 0))
+    if not len(turns):
+        return None
+    first, last = int(turns[0]), int(turns[-1]) + 2
+    if first <= 1 and last >= len(positions) - 2:
+        return None
+    own_steps = np.linalg.norm(positions[first + 2 : last + 1] - positions[first : last - 1], axis=1)
+    # The clock may go back beyond the start of the recording, which may in turn end within the repeated period.
+    beginnings = positions[[0, first, first + 1, first + 2]]
+    ends = positions[[last - 2, last - 1, last, -1]]
+    gaps = np.linalg.norm(beginnings[:, None] - ends, axis=2)
+    gaps[0, -1] = np.inf  # Many drives end where they began.
+    junction = beginnings[gaps.min(axis=1).argmin()]
+    # A second publisher whose robot is stationary also ends where it began.
+    is_stationary = np.mean(np.linalg.norm(positions[first:last] - junction, axis=1) <= _ZIGZAG_M) > 0.4
+    is_joined = gaps.min() <= _ZIGZAG_M + 3 * np.median(own_steps)
+    return (first, last) if is_joined and not is_stationary else None
 
 
 def _is_interleaved(positions: Array) -> bool:

@@ -89,3 +89,17 @@ def test_the_headers_are_kept_if_the_clock_of_the_recorder_is_set_back(tmp_path:
 def test_a_recorder_that_is_set_back_cannot_stamp_a_topic(tmp_path: Path) -> None:
     with pytest.raises(LogError, match=r"set back by 2\.03 s .* `stamps: header`"):
         read(tmp_path, set_back(odometry() + restamped(ranges(), lambda _: 0), 2.03))
+
+
+@pytest.mark.parametrize("step", [1.23, 2.0, 3.03])
+def test_a_clock_that_sets_back_the_headers_too_is_named(tmp_path: Path, step: float) -> None:
+    with pytest.raises(LogError, match="the clock was set back"):
+        read(tmp_path, restamped(set_back(odometry() + ranges(), step), lambda m: m.log))
+
+
+@pytest.mark.parametrize("speed", [0.0, 0.5])
+def test_a_second_publisher_that_starts_late_is_no_step_of_the_clock(tmp_path: Path, speed: float) -> None:
+    other = odometry(team.ROBOTS[:1], lambda k: team.spatial((9 + speed * k / 10, 9, 0)))[20:]
+    other = restamped([m._replace(log=m.log + 3 * 10**7) for m in other], lambda m: m.log)
+    with pytest.raises(LogError, match="several publishers"):
+        read(tmp_path, odometry() + ranges() + other)
