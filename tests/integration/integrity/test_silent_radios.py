@@ -70,6 +70,30 @@ def test_a_tag_reveals_a_silent_anchor() -> None:
     assert named(log, "unknown")[47.5] == ["a2"]
 
 
+def hall_log(path, is_heard) -> Log:
+    anchors = {"a1": [0, 0], "a2": [19, 0], "a3": [19, 13], "a4": [0, 13]}
+    rows = [
+        Range("badge", name, t, dist(at, path(t)))
+        for t in np.arange(0.5, 100, 0.5).tolist()
+        for name, at in anchors.items()
+        if is_heard(t, name, dist(at, path(t)))
+    ]
+    return Log(Path("hall"), (), in_order(rows), configuration={"beacons": anchors, "odometry": {"badge": "none"}})
+
+
+@pytest.mark.parametrize("silent", [["a2", "a4"], ["a3", "a4"], ["a1"]])
+def test_silent_anchors_are_named_in_a_large_hall(silent: list[str]) -> None:
+    def path(t: float) -> tuple[float, float]:
+        return 9.5 + 7 * np.sin(t / 5), 6.5 + 5 * np.sin(2 * t / 5)
+
+    assert named(hall_log(path, lambda t, name, _: t < 35 or name not in silent), "unknown")[97.5] == silent
+
+
+def test_a_tag_that_leaves_the_hall_blames_no_anchor() -> None:
+    log = hall_log(lambda t: (8.0, max(10 - t / 2, -14.0)), lambda _, __, meters: meters < 22)
+    assert not named(log, "unknown")
+
+
 def test_faults_ignore_the_order_of_arrival_and_change_no_pose(monkeypatch: pytest.MonkeyPatch) -> None:
     log = circling_team(50, r3_fails)
     stepwise = list(localize(log, initial="known"))[-1].estimates["r1"]

@@ -23,6 +23,13 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, MAX_ODOMETRY_GAP_S
 from dgorl.estimator.tracking.track import Track
 from dgorl.sensing.faults import SensorFault, silent_radio
 
+_MISFIT_M = 2.0
+"""A position that fits a radio's ranges worse than another one by this much is ruled out."""
+_EDGE_SHARE = 0.95
+"""A link that ends beyond this share of its longest range may have ended because of the distance."""
+_TOGETHER_S = 1.0
+"""Anchors whose last ranges are this close in time have fallen silent for the same reason."""
+
 
 class Radio(NamedTuple):
     """What is known of the ranges of one robot, beacon or tag."""
@@ -173,7 +180,10 @@ class _Surroundings:
         return segment is not None and segment.key.begin <= since and is_stationary(segment, since, self.now)
 
     def _surveyed_distances(self, name: str) -> Iterator[float]:
-        """Yield upper bounds on a surveyed anchor's distance from the radios that measure two other anchors."""
+        """Yield a surveyed anchor's distance from the radios that measure two other anchors.
+
+        Two anchors leave a flip ambiguity. The farther position counts if the radio may have left the anchor's reach.
+        """
         beacons = self.view.given.beacons
         if (position := beacons.get(name)) is None:
             return
@@ -181,7 +191,15 @@ class _Surroundings:
             if self._is_witness(other, name):
                 ranges = sorted((meters, at) for each, meters in radio.partners.items() if (at := beacons.get(each)))
                 circles = [(complex(*at) - complex(*position), meters) for meters, at in ranges[:3]]
-                yield from (_farther_intersection(*a, *b) for a, b in combinations(circles, 2))
+                if distances := [abs(each) for each in _find_positions(circles)]:
+                    yield min(distances) if self._has_stopped_within_reach(name, other) else max(distances)
+
+    def _has_stopped_within_reach(self, name: str, partner: str) -> bool:
+        """Return whether an anchor, or one that fell silent with it, lost a partner nearer than it had measured."""
+        known = self.radios.by_name
+        silent = (known[each] for each in self.view.given.beacons if each in known and each not in self.heard)
+        together = (each for each in silent if abs(each.heard_at - known[name].heard_at) <= _TOGETHER_S)
+        return any(each.partners.get(partner, inf) < _EDGE_SHARE * each.longest_m for each in together)
 
     def _tracked_distances(self, name: str) -> Iterator[float]:
         """Yield the estimated distances to other radios, each increased by the standard deviation of its position."""
@@ -200,11 +218,18 @@ class _Surroundings:
         return [track.run(self.view, (), self.now).state(self.view) for track in self.tracks]
 
 
-def _farther_intersection(a: complex, radius_a: float, b: complex, radius_b: float) -> float:
-    """Return the distance from the origin to the farther intersection of two circles with these centers."""
+def _find_positions(circles: Sequence[tuple[complex, float]]) -> list[complex]:
+    """Return the intersections of circles, each a center and a radius, that fit all of them about equally well."""
+    points = [point for a, b in combinations(circles, 2) for point in _intersect(*a, *b)]
+    misfits = [max(abs(abs(point - center) - radius) for center, radius in circles) for point in points]
+    return [point for point, misfit in zip(points, misfits, strict=True) if misfit <= min(misfits) + _MISFIT_M]
+
+
+def _intersect(a: complex, radius_a: float, b: complex, radius_b: float) -> list[complex]:
+    """Return the intersections of two circles with these centers, or none if the centers are too close."""
     baseline = abs(b - a)
     if baseline < SILENCE.shortest_baseline_m:
-        return inf
+        return []
     along = (radius_a**2 - radius_b**2 + baseline**2) / (2 * baseline)
     across = sqrt(max(radius_a**2 - along**2, 0.0))
-    return max(abs(a + (b - a) / baseline * complex(along, side)) for side in (across, -across))
+    return [a + (b - a) / baseline * complex(along, side) for side in (across, -across)]
