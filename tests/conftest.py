@@ -12,8 +12,8 @@ import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.internal.conjecture import providers
 
-# `--hypothesis-profile=ci` draws the same examples on every run. It reports a failing example as it was found, because
-# shrinking a simulation takes minutes.
+# The profile `ci` is the default. It draws the same examples on every run, and waits for a busy machine. It reports a
+# failing example as it was found, because shrinking a simulation takes minutes.
 settings.register_profile(
     "ci",
     derandomize=True,
@@ -23,6 +23,13 @@ settings.register_profile(
     phases=[Phase.explicit, Phase.generate],
     suppress_health_check=[HealthCheck.too_slow],
 )
+settings.register_profile(
+    "explore",
+    parent=settings.get_profile("default"),
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+)
+settings.load_profile("ci")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -36,7 +43,7 @@ def pytest_configure(config: pytest.Config) -> None:
     folder = TemporaryDirectory(prefix="dgorl-state-")
     os.environ["XDG_STATE_HOME"] = folder.name
     config.add_cleanup(folder.cleanup)
-    if settings.default.derandomize or config.getoption("hypothesis_profile") == "ci":
+    if config.getoption("hypothesis_profile") in (None, "ci"):
         _ignore_source_constants()
     # Background jobs of a shell ignore SIGINT, and child processes would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
