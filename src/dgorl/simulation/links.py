@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from math import ceil
+
 import numpy as np
 
 from dgorl.configuration import Radio
@@ -15,6 +17,14 @@ BURST_SHAPE = 4.0
 """Shape of the gamma distribution of an NLOS burst's error. Its standard deviation is half of its mean."""
 RACK_SCATTER = 0.1
 """Relative standard deviation of a rack's excess range from one measurement to the next, which multipath causes."""
+RACK_SPREAD_TRAVEL_M = 1.0
+"""The excess behind real obstacles decorrelates within this much travel of a link's ends."""
+MULTIPATH_SIGMA_M = 0.07
+MULTIPATH_TIME_S = 0.9
+"""Recorded errors are smooth. Their correlation after a time t is about (1 + t/τ) exp(−t/τ), with this τ."""
+MULTIPATH_DRIFT_M = 0.045
+MULTIPATH_DRIFT_TIME_S = 25.0
+"""The standard deviation and the correlation time of a further part, which outdoor recordings show."""
 
 
 def radio_of(scenario: Scenario) -> Radio:
@@ -73,15 +83,32 @@ def range_bias(scenario: Scenario, a: str, b: str) -> float:
 
 
 def range_noise(scenario: Scenario, link: str, ends: Array) -> Array:
-    """Return the errors (T,) of a link's ranges in meters: white noise, plus a slow Gauss–Markov process."""
+    """Return the errors (T,) of a link's ranges in meters: white noise, multipath and a slow Gauss–Markov process."""
     count = len(ends)
-    white = scenario.generator(f"range {link}").normal(0.0, scenario.range_sigma, count)
+    errors = scenario.generator(f"range {link}").normal(0.0, scenario.range_sigma, count)
+    if scenario.multipath:
+        errors += _multipath(scenario, link, ends)
     if not scenario.range_slow_sigma:
-        return white
+        return errors
     slow = scenario.generator(f"slow range {link}").normal(0.0, scenario.range_slow_sigma, count)
     if scenario.range_slow_distance:
-        return white + _correlate(slow, _correlation_by_travel(ends, scenario.range_slow_distance))
-    return white + _correlate(slow, np.full(count - 1, np.exp(-scenario.period / scenario.range_slow_time)))
+        return errors + _correlate(slow, _correlation_by_travel(ends, scenario.range_slow_distance))
+    return errors + _correlate(slow, np.full(count - 1, np.exp(-scenario.period / scenario.range_slow_time)))
+
+
+def _multipath(scenario: Scenario, link: str, ends: Array) -> Array:
+    """Return slow errors (T,) in meters with the statistics of recorded ones. They pause while both ends stand."""
+    random = scenario.generator(f"multipath {link}")
+    moves = np.diff(ends, axis=0).any(axis=(1, 2))
+    index = np.append(0, np.cumsum(moves))
+    kept = np.exp(-scenario.period / MULTIPATH_TIME_S)
+    settling = ceil(3 * MULTIPATH_TIME_S / scenario.period)
+    count = settling + len(ends)
+    correlation = np.full(count - 1, kept)
+    rough = _correlate(random.normal(size=count), correlation)
+    smooth = _correlate(rough, correlation) * np.sqrt((1 - kept**2) / (1 + kept**2))  # This restores unit variance.
+    drift = _correlate(random.normal(size=count), correlation ** (MULTIPATH_TIME_S / MULTIPATH_DRIFT_TIME_S))
+    return np.asarray((MULTIPATH_SIGMA_M * smooth + MULTIPATH_DRIFT_M * drift)[settling + index])
 
 
 def _correlation_by_travel(ends: Array, distance: float) -> Array:
@@ -110,10 +137,22 @@ def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Arra
     """
     excess, attenuation = _random_nlos_errors(scenario, pair, len(ends))
     racks = obstruction(scenario, ends[:, :, :2])
-    scatter = scenario.generator(f"rack scatter {pair}").lognormal(0.0, RACK_SCATTER, len(ends))
-    if scenario.range_slow_distance:
-        scatter = np.exp(_correlate(np.log(scatter), _correlation_by_travel(ends, scenario.range_slow_distance)))
+    scatter = _rack_scatter(scenario, pair, ends, racks)
     return excess + scenario.rack_excess * racks * scatter, attenuation + RSSI_LOSS_DB * racks
+
+
+def _rack_scatter(scenario: Scenario, pair: str, ends: Array, racks: Array) -> Array:
+    """Return the log-normal factor (T,) on the mean excess of a link that crosses some number of ``racks`` (T,)."""
+    random = scenario.generator(f"rack scatter {pair}")
+    if scenario.rack_spread:
+        # The variances of several racks add up, so their relative spread shrinks.
+        variance = np.log1p((scenario.rack_spread / scenario.rack_excess) ** 2 / np.maximum(racks, 1.0))
+        draws = _correlate(random.normal(size=len(ends)), _correlation_by_travel(ends, RACK_SPREAD_TRAVEL_M))
+        return np.asarray(np.exp(np.sqrt(variance) * draws - variance / 2))
+    scatter = random.lognormal(0.0, RACK_SCATTER, len(ends))
+    if scenario.range_slow_distance:
+        return np.exp(_correlate(np.log(scatter), _correlation_by_travel(ends, scenario.range_slow_distance)))
+    return scatter
 
 
 def _random_nlos_errors(scenario: Scenario, pair: str, count: int) -> tuple[Array, Array]:

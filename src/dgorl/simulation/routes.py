@@ -1,4 +1,4 @@
-"""Realistic routes: warehouse aisles, a convoy, a wedge formation, mowing lanes and shifts."""
+"""Realistic routes: warehouse aisles, convoys, a wedge formation, mowing, two-lane traffic and shifts."""
 
 from __future__ import annotations
 
@@ -27,6 +27,14 @@ BEND_RADIUS_M = 4.0
 """Turn radius of the innermost robot of a convoy or formation."""
 LANE_LENGTH_M, LANE_WIDTH_M = 20.0, 1.0
 """Size of one mowing lane."""
+ROAD_LEG_M = (50.0, 250.0)
+"""Shortest and longest straight stretch of a road, in meters."""
+ROAD_RADIUS_M = 25.0
+"""Radius of the bends of a road."""
+LANE_GAP_M = 1.5
+"""Distance between the two lanes of an aisle."""
+LOADING_S = (5.0, 25.0)
+"""Shortest and longest stop of a robot in a lane, in seconds."""
 
 
 def route_poses(scenario: Scenario, times: Array) -> Array:
@@ -35,6 +43,8 @@ def route_poses(scenario: Scenario, times: Array) -> Array:
         return np.stack([_warehouse_poses(scenario, name, times) for name in scenario.names], axis=1)
     if scenario.route == "shift":
         return np.stack([shift_poses(scenario, name, times) for name in scenario.names], axis=1)
+    if scenario.route == "lanes":
+        return np.stack([_lane_poses(scenario, name, times) for name in scenario.names], axis=1)
     random = scenario.generator("route")
     behind, left = _slots(scenario)
     if scenario.route == "mowing":
@@ -43,8 +53,9 @@ def route_poses(scenario: Scenario, times: Array) -> Array:
         return se2.compose(origin, path[:, None] + np.outer(left, [0.0, 1.0, 0.0]))
     # Every robot passes along the same center line. Robots further ahead started further along it.
     head_start = (behind.max() - behind) / scenario.speed
-    legs = CONVOY_LEG_M if scenario.route == "convoy" else FORMATION_LEG_M
-    segments = _road(scenario, random, legs, BEND_RADIUS_M + float(np.abs(left).max()))
+    legs = {"convoy": CONVOY_LEG_M, "formation": FORMATION_LEG_M, "road": ROAD_LEG_M}[scenario.route]
+    radius = ROAD_RADIUS_M if scenario.route == "road" else BEND_RADIUS_M + float(np.abs(left).max())
+    segments = _road(scenario, random, legs, radius)
     start = (scenario.area / 2, scenario.area / 2, random.uniform(-pi, pi))
     center = follow(start, segments, (times[:, None] + head_start).ravel()).reshape(len(times), -1, 3)
     return se2.compose(center, np.outer(left, [0.0, 1.0, 0.0]))
@@ -53,7 +64,7 @@ def route_poses(scenario: Scenario, times: Array) -> Array:
 def _slots(scenario: Scenario) -> tuple[Array, Array]:
     """Return each robot's place in the formation: its distances behind the first robot and to its left, in meters."""
     index = np.arange(scenario.robots, dtype=float)
-    if scenario.route == "convoy":
+    if scenario.route in ("convoy", "road"):
         return index * scenario.spacing, np.zeros_like(index)
     if scenario.route == "mowing":
         return np.zeros_like(index), index * scenario.spacing
@@ -81,6 +92,28 @@ def _lanes(scenario: Scenario) -> Iterator[Segment]:
         yield LANE_LENGTH_M / speed, speed, 0.0, 0.0
         yield pi * radius / speed, speed, 0.0, side * speed / radius
         side = -side
+
+
+def _lane_poses(scenario: Scenario, name: str, times: Array) -> Array:
+    """Return the poses of one robot that drives up and down an aisle of the area's length, and keeps to the right."""
+    random = scenario.generator(f"route {name}")
+    # Each robot keeps its own distance from the middle of the aisle, so that two robots never coincide.
+    radius = LANE_GAP_M / 2 * random.uniform(0.7, 1.3)
+    along = random.uniform(0.0, scenario.area)
+    start = (along, -radius, 0.0) if random.uniform() < 0.5 else (scenario.area - along, radius, pi)
+    return follow(start, _laps(scenario, random, scenario.area - along, radius), times)
+
+
+def _laps(scenario: Scenario, random: np.random.Generator, remaining: float, radius: float) -> Iterator[Segment]:
+    """Yield the rest of a lane with one stop on the way, then a U-turn into the other lane, and so on."""
+    period = scenario.period
+    while True:
+        to_stop = random.uniform(0.0, remaining)
+        yield in_whole_steps(period, to_stop / scenario.speed, to_stop, 0.0, 0.0)
+        yield in_whole_steps(period, random.uniform(*LOADING_S), 0.0, 0.0, 0.0)
+        yield in_whole_steps(period, (remaining - to_stop) / scenario.speed, remaining - to_stop, 0.0, 0.0)
+        yield in_whole_steps(period, pi / SPOT_TURN_RATE, pi * radius, 0.0, pi)
+        remaining = scenario.area
 
 
 def _warehouse_poses(scenario: Scenario, name: str, times: Array) -> Array:

@@ -16,7 +16,7 @@ from dgorl.io.text import nearest
 from dgorl.measurements import LONGEST
 
 Motion = Literal["random-walk", "formation", "straight", "static"]
-Route = Literal["none", "warehouse", "convoy", "formation", "mowing", "shift"]
+Route = Literal["none", "warehouse", "convoy", "formation", "mowing", "shift", "road", "lanes"]
 Sensor = Literal["rssi", "range", "bearing", "pose"]
 
 RSSI_AT_1M_DBM = -40.0
@@ -44,6 +44,7 @@ _PREREQUISITES = {
     "nlos_excess": "nlos",
     "rack_excess": "racks",
     "rack_reach": "racks",
+    "rack_spread": "racks",
     "switched_off": "break_time",
     "breaks": "break_time",
     "range_slow_distance": "range_slow_sigma",
@@ -59,7 +60,7 @@ _ROUTES_IN_AISLES = ("warehouse", "shift")
 _MAY_BE_ZERO = (
     *("speed", "shadowing_correlation", "wheel_lag", "parked", "nlos_burst", "range_bias", "rssi_offset_db"),
     *("gyro_bias", "gyro_drift", "gyro_noise", "gyro_scale_error", "range_slow_sigma"),
-    *("break_time", "range_slow_distance"),
+    *("break_time", "range_slow_distance", "rack_spread"),
 )
 
 
@@ -209,6 +210,10 @@ class Scenario:
     """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS."""
     breaks: int = 1
     """Number of breaks in a shift. They are evenly spaced, and each lasts `break_time`."""
+    multipath: bool = False
+    """Add slow range errors that are as large and as correlated as those of recorded UWB radios."""
+    rack_spread: float = 0.0
+    """Standard deviation of a rack's excess from place to place, in meters. Measured racks have 0.4 around 0.24."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))
@@ -276,6 +281,8 @@ class Scenario:
             raise ConfigurationError("declare_odometry has no effect without odometry_type or route. Set one of them.")
         if self.people and "range" not in self.sensors:
             raise ConfigurationError("the tags of people are located by ranges. Add range to sensors.")
+        if self.multipath and "range" not in self.sensors:
+            raise ConfigurationError("multipath has no effect without ranges. Add range to sensors.")
         if self.racks and self.route not in _ROUTES_IN_AISLES:
             raise ConfigurationError("racks stand between the aisles of a warehouse. Set route to warehouse or shift.")
         if self.range_slow_distance and self.range_slow_time != Scenario.range_slow_time:

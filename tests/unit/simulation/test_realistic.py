@@ -12,9 +12,10 @@ import dgorl
 from dgorl import Displacement, Log, Odometry, Range, Rssi, Scenario, YawRate, se2, simulate
 from dgorl.se2 import Array
 from dgorl.simulation.bursts import burst_numbers
-from dgorl.simulation.links import fading_db
+from dgorl.simulation.links import fading_db, nlos_errors, range_noise
+from dgorl.simulation.racks import obstruction
 
-ROUTES = ("warehouse", "convoy", "formation", "mowing")
+ROUTES = ("warehouse", "convoy", "formation", "mowing", "road", "lanes")
 TEAM = Scenario(robots=3, steps=240, area=20.0, sensors=("range",))
 
 
@@ -55,7 +56,7 @@ def test_odometry_without_errors_matches_the_true_motion(route: Any, kind: Any) 
 
 
 def test_teams_keep_their_spacing() -> None:
-    convoy, wedge, mowers = (simulate(replace(TEAM, route=route, spacing=5.0)) for route in ROUTES[1:])  # type: ignore[arg-type]
+    convoy, wedge, mowers = (simulate(replace(TEAM, route=route, spacing=5.0)) for route in ROUTES[1:4])  # type: ignore[arg-type]
     assert np.all((distances(convoy, "r1", "r2") > 4.6) & (distances(convoy, "r1", "r2") < 5.001))
     np.testing.assert_allclose(distances(wedge, "r2", "r3"), 5 * np.sqrt(2))
     np.testing.assert_allclose(distances(mowers, "r1", "r3"), 10.0)
@@ -174,3 +175,38 @@ def test_the_radio_model_can_be_left_undeclared() -> None:
 def test_contradictory_or_ineffective_options_are_refused(changes: dict[str, Any]) -> None:
     with pytest.raises(dgorl.ConfigurationError, match=next(iter(changes)) + "|area"):
         Scenario(**changes)
+
+
+@pytest.mark.parametrize("period", [0.1, 0.5])
+def test_multipath_is_smooth_and_has_a_lasting_part(period: float) -> None:
+    scenario = replace(TEAM, period=period, range_sigma=1e-9, multipath=True)
+    ends = np.arange(round(10_000 / period))[:, None, None] * np.ones((2, 3))
+    errors = range_noise(scenario, "r1 r2", ends)
+    lags = [round(seconds / period) for seconds in (0.5, 2.0, 10.0)]
+    assert errors.std() == pytest.approx(0.083, rel=0.1)
+    correlations = [np.corrcoef(errors[:-lag], errors[lag:])[0, 1] for lag in lags]
+    assert correlations == pytest.approx([0.91, 0.51, 0.2], abs=0.08)
+
+
+def test_multipath_pauses_while_both_ends_stand() -> None:
+    errors = range_noise(replace(TEAM, range_sigma=1e-9, multipath=True), "r1 r2", np.zeros((50, 2, 3)))
+    assert np.ptp(errors) < 1e-6
+
+
+def test_a_rack_with_a_spread_has_a_skewed_excess_of_that_size() -> None:
+    scenario = replace(TEAM, route="shift", area=8.0, racks=1.0, rack_excess=0.24, rack_spread=0.4)
+    ends = np.tile([[2.0, 4.0, 0.0], [6.0, 4.0, 0.0]], (40_000, 1, 1))
+    ends[::2, :, 1] += 0.5
+    racks = obstruction(scenario, ends[:1, :, :2])[0]
+    excess = nlos_errors(scenario, "r1 r2", ends)[0]
+    assert excess.mean() == pytest.approx(0.24 * racks, rel=0.1)
+    assert excess.std() == pytest.approx(0.4 * min(racks, racks**0.5), rel=0.25)
+    assert np.median(excess) < 0.7 * excess.mean()
+
+
+def test_robots_in_lanes_keep_to_the_right_of_one_aisle() -> None:
+    log = simulate(replace(TEAM, route="lanes", steps=600))
+    for _, x, y, heading in (rows.T for rows in log.truth.values()):
+        is_straight = np.abs(np.sin(heading)) < 1e-6
+        assert np.all(np.sign(y[is_straight]) == -np.sign(np.cos(heading[is_straight])))
+        assert TEAM.area <= np.ptp(x) < TEAM.area + 2.0
