@@ -129,7 +129,7 @@ def _score(team: int, statistics: TrackerStatistics) -> Result:
     try:
         return tracker_alone.score(_cases[team], statistics)
     except dgorl.errors.Undetermined:  # The tracker has diverged, which is the worst result.
-        return Result(tracker_alone.MISLED_PRICE, np.nan, 0.0, 0.0, 0.0)
+        return Result(tracker_alone.MISLED_PRICE, np.nan, 0.0, 0.0, 0.0, np.nan)
 
 
 def _compare(platforms: Array, before: Sequence[Result], after: Sequence[Result]) -> str:
@@ -140,9 +140,10 @@ def _compare(platforms: Array, before: Sequence[Result], after: Sequence[Result]
     }
     rows = []
     for name, both in {**means, "Mean of the platforms": np.mean(list(means.values()), axis=0)}.items():
-        columns = zip((both * (1, 1, 100, 100, 1)).T, (3, 2, 1, 1, 1), strict=True)
+        columns = zip((both * (1, 1, 100, 100, 1, 1)).T, (3, 2, 1, 1, 1, 3), strict=True)
         rows.append([name, *(" → ".join(number(x, decimals) for x in pair) for pair, decimals in columns)])
-    return table(("Left out", "Loss", "Median error (m)", "Located (%)", "Coverage (%)", "Misled (s)"), rows)
+    header = ("Left out", "Loss", "Median error (m)", "Located (%)", "Coverage (%)", "Misled (s)", "Log score")
+    return table(header, rows)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

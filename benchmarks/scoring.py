@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.data import FOLDER
-from dgorl import Log, Scenario
+from dgorl import Log, Scenario, Status
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
@@ -19,6 +19,8 @@ from dgorl.se2 import Array
 
 WRONG_DISTANCE_M = 1.5
 """A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""
+SCORE_FREEDOM = 6.0
+"""The log score is that of Student's distribution with these degrees of freedom, so that no pose dominates it."""
 SCORE_COLUMNS = ("RMSE (m)", "Located (%)", "Wrong (%)", "Coverage (%)", "RMSE, all (m)")
 
 
@@ -106,6 +108,25 @@ def typical_error(pairs: Sequence[PairRecord]) -> float:
     squared = np.concatenate([squared_errors(pair)[np.logical_or.accumulate(pair.located)] for pair in pairs])
     squared = squared[np.isfinite(squared)]
     return float(np.median(squared)) ** 0.5 if len(squared) else nan
+
+
+def log_losses(nees: Array, covariance: Array) -> Array:
+    """Return the negative log density in nats of position errors, from their NEES and their covariances (..., 2, 2)."""
+    log_area = np.log(2 * np.pi) + 0.5 * np.linalg.slogdet(covariance)[1]
+    return log_area + (SCORE_FREEDOM / 2 + 1) * np.log1p(nees / SCORE_FREEDOM)
+
+
+def log_score(pairs: Sequence[PairRecord]) -> float:
+    """Return the mean of :func:`log_losses` since each pair's initialization, or NaN. Lower is better.
+
+    It punishes a covariance that is too small or too large. An ambiguous peer has no single pose, and is left out.
+    """
+    losses = []
+    for pair in pairs:
+        nees = position_nees(pair)
+        is_scored = np.logical_or.accumulate(pair.located) & ~pair.having(Status.AMBIGUOUS) & np.isfinite(nees)
+        losses.append(log_losses(nees[is_scored], pair.covariance[is_scored, :2, :2]))
+    return _mean(np.concatenate(losses))
 
 
 def median_initialization_time(pairs: Sequence[PairRecord]) -> str:

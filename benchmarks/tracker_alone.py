@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 import dgorl
+from benchmarks.scoring import log_losses
 from dgorl import _core, se2
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
@@ -29,8 +30,6 @@ from dgorl.se2 import Array
 PERIOD_S = 1.0
 START_SIGMA = 0.01
 """The standard deviation of the initial poses, in meters and radians."""
-FREEDOM = 6.0
-"""The score is that of Student's distribution with these degrees of freedom, so that no single pose dominates it."""
 MISLED_PRICE = 10.0
 """The loss of a team that is misled all the time, in nats. One second in a hundred then costs as much as 5 % of σ."""
 
@@ -47,21 +46,26 @@ class Case:
 
 
 class Result(NamedTuple):
-    """The figures of one team. The loss is the mean negative log score plus the price of being misled, in nats."""
+    """The figures of one team. The loss is the log score plus the price of being misled, in nats."""
 
     loss: float
     median_error_m: float
     located: float
     coverage: float
     misled_s: float
+    score: float
 
 
 def load(folder: Path) -> Case:
-    """Read a log with ground truth, up to the first restart of any odometry. Its parent folder names its platform."""
-    log = dgorl.open(folder)
+    """Read a log with ground truth. Its parent folder names its platform."""
+    return prepare(dgorl.open(folder), folder.resolve().parent.name)
+
+
+def prepare(log: dgorl.Log, platform: str) -> Case:
+    """Return the case of a log with ground truth, up to the first restart of any odometry."""
     if len(log.robots) < 2 or not log.truth.keys() >= set(log.robots):
         raise dgorl.DgorlError(
-            f"{folder}: the fit needs two or more robots, each with ground truth. Leave this log out."
+            f"{log.path}: the fit needs two or more robots, each with ground truth. Leave this log out."
         )
     begin, end = known_at(log.measurements[0]), known_at(log.measurements[-1])
     team = Team(log.settings({"history": max(end - begin, 0.0) + 60.0}))
@@ -76,12 +80,14 @@ def load(folder: Path) -> Case:
         first, min([*(each.end for each in segments), *(t[-1] for t, *_ in truths)], default=end), PERIOD_S
     )
     if len(segments) < 2 or len(times) < 3:
-        raise dgorl.DgorlError(f"{folder}: the robots have no odometry and ground truth in common. Leave this log out.")
+        raise dgorl.DgorlError(
+            f"{log.path}: the robots have no odometry and ground truth in common. Leave this log out."
+        )
     poses = np.array([[np.interp(times, t, each) for each in (x, y, np.unwrap(theta))] for t, x, y, theta in truths])
     poses, keyframe = poses.transpose(2, 0, 1), floor(first * KEYFRAMES_PER_SECOND)
     paths = {each.key: PoseSequence(keyframe, poses[:1, k]) for k, each in enumerate(segments)}
     relative = se2.between(poses[1:, :, None], poses[1:, None])
-    return Case(folder.resolve().parent.name, view, Component({**paths, WORLD_KEY: WORLD_POSES}), times[1:], relative)
+    return Case(platform, view, Component({**paths, WORLD_KEY: WORLD_POSES}), times[1:], relative)
 
 
 def score(case: Case, statistics: TrackerStatistics) -> Result:
@@ -94,13 +100,14 @@ def score(case: Case, statistics: TrackerStatistics) -> Result:
     limit = np.maximum(limits.accuracy, limits.accuracy_per_metre * np.linalg.norm(poses[:, is_peer, :2], axis=-1))
     is_located = spreads[..., 1] <= limit**2
     is_misled = (is_located & (squared > WRONG_SIGMAS**2) & (distance > WRONG_M)).any(axis=1)
-    log_score = 0.5 * np.log(spreads).sum(axis=-1) + (FREEDOM / 2 + 1) * np.log1p(squared / FREEDOM)
+    log_score = float(log_losses(squared, covariance).mean())
     return Result(
-        float(log_score.mean() + MISLED_PRICE * is_misled.mean()),
+        log_score + MISLED_PRICE * float(is_misled.mean()),
         float(np.median(distance)),
         float(is_located.mean()),
         float(np.mean(squared <= CHI2_95_2DOF)),
         PERIOD_S * float(is_misled.sum()),
+        log_score,
     )
 
 

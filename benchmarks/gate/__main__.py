@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from itertools import groupby
 from pathlib import Path
@@ -15,14 +15,16 @@ from rich.console import Console
 from rich.progress import track
 from threadpoolctl import threadpool_limits
 
-from benchmarks.gate.comparison import FIGURES, Change, Results, compare, most_changed
+from benchmarks.gate.comparison import FIGURES, Change, Results, compare, most_changed, score_changes
 from benchmarks.gate.results import STORED, Result, measure, read, write
-from benchmarks.gate.teams import FAMILIES, TEAMS, GateTeam
+from benchmarks.gate.teams import FAMILIES, ROUND_SPAN, GateTeam, draw_round
 from benchmarks.scoring import number
 from dgorl import DgorlError
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.logs.writer import write_folder
 
 SHOWN_TEAMS = 10
+PLACEBO_FACTOR = 1.1
 LEAST_TEAMS = 8
 """With fewer teams, the permutation test can find no loss significant."""
 
@@ -35,15 +37,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--stored", type=Path, default=STORED, metavar="FILE", help="The file of stored results.")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="Write the teams' logs instead of replaying them.")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="The number of processes.")
+    parser.add_argument(
+        "--rounds", nargs="+", type=int, default=[0], metavar="N", help="Each round from 1 on has new seeds."
+    )
+    parser.add_argument("--placebo", action="store_true", help="Also show how much a meaningless change does.")
     given = parser.parse_args(arguments)
-    if unknown := set(given.only or ()) - {*FAMILIES, *(team.name for team in TEAMS)}:
-        parser.error(f"no family or team is called {', '.join(sorted(unknown))}. {STORED} lists the teams.")
     if given.jobs < 1:
         parser.error("--jobs must be at least 1")
-    teams = [team for team in TEAMS if not given.only or {team.name, team.family} & set(given.only)]
+    if min(given.rounds) < 0:
+        parser.error("--rounds must be 0 or more")
+    if any(given.rounds) and given.stored == STORED and given.logs is None:
+        parser.error("further rounds need a file of their own. Add --stored FILE, and --renew before your change.")
+    drawn = [team for number in dict.fromkeys(given.rounds) for team in draw_round(number)]
+    if unknown := set(given.only or ()) - {*FAMILIES, *(team.name for team in drawn)}:
+        parser.error(f"no family or team is called {', '.join(sorted(unknown))}. {given.stored} lists the teams.")
+    teams = [team for team in drawn if not given.only or {team.name, team.family} & set(given.only)]
     try:
         if given.logs is None:
-            return _run(teams, given.stored, given.jobs, renews=given.renew)
+            return _run(teams, given.stored, given.jobs, renews=given.renew, has_placebo=given.placebo)
         for team in teams:
             write_folder(team.simulate(), folder := given.logs / team.name)
             print(folder)
@@ -53,25 +64,60 @@ def main(arguments: Sequence[str] | None = None) -> int:
     return 0
 
 
-def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool) -> int:
+def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool, has_placebo: bool) -> int:
     stored = {} if renews and not path.exists() else read(path)
     if not renews and (new := [team.name for team in teams if team.name not in stored]):
         raise DgorlError(f"{path} has no result of the team {new[0]}. Run `make gate-renew` before your change.")
-    with ProcessPoolExecutor(jobs, initializer=threadpool_limits, initargs=(1,)) as pool:
-        console = Console(stderr=True)
-        found = track(pool.map(measure, teams), "Replaying", len(teams), console=console, transient=True)
-        results = dict(zip((team.name for team in teams), found, strict=True))
+    results = _measure_all(teams, jobs, is_placebo=False)
     compared = {name: result for name, result in results.items() if name in stored}
     losses = report(stored, compared) if compared else []
+    scores = {"stored → present": score_changes(stored, compared)}
+    if has_placebo:
+        scores["present → placebo"] = score_changes(results, _measure_all(teams, jobs, is_placebo=True))
+    _report_scores(scores)
     if renews:
-        merged = stored | results
-        write(path, {team.name: merged[team.name] for team in TEAMS if team.name in merged})
+        write(path, _sort_by_round(stored | results))
         print(f"The results of {len(results)} teams are stored in {path}.")
         return 0
     print("The gate fails." if losses else "The gate passes: no loss is significant.")
     if len(teams) < LEAST_TEAMS:
         print(f"Fewer than {LEAST_TEAMS} teams can never fail it, so read their figures.")
     return int(bool(losses))
+
+
+def _measure_all(teams: Sequence[GateTeam], jobs: int, *, is_placebo: bool) -> dict[str, Result]:
+    with ProcessPoolExecutor(jobs, initializer=_prepare_worker, initargs=(is_placebo,)) as pool:
+        title = "Replaying the placebo" if is_placebo else "Replaying"
+        found = track(pool.map(measure, teams), title, len(teams), console=Console(stderr=True), transient=True)
+        return dict(zip((team.name for team in teams), found, strict=True))
+
+
+def _prepare_worker(is_placebo: bool) -> None:
+    """Limit a worker to one thread. For the placebo, change a minor constant that affects every track."""
+    threadpool_limits(1)
+    if is_placebo:
+        statistics = STATISTICS.filter
+        object.__setattr__(statistics, "white_noise_samples", PLACEBO_FACTOR * statistics.white_noise_samples)
+
+
+def _sort_by_round(results: Results) -> dict[str, Result]:
+    """Return the results in the order of their teams, without those of teams that the gate lacks."""
+    rounds = sorted({int(name.split("/")[1]) // ROUND_SPAN for name in results})
+    names = (team.name for round_number in rounds for team in draw_round(round_number))
+    return {name: results[name] for name in names if name in results}
+
+
+def _report_scores(columns: Mapping[str, Mapping[str, tuple[float, float]]]) -> None:
+    """Print the changes of the score side by side, if there are any."""
+    columns = {title: each for title, each in columns.items() if any(mean for mean, _ in each.values())}
+    families = dict.fromkeys(family for each in columns.values() for family in each)
+    rows = [
+        [family, *("{:+.3f} ± {:.3f}".format(*each[family]) if family in each else "–" for each in columns.values())]
+        for family in families
+    ]
+    if rows:
+        print("The mean change of the score in nats, with its standard error. A negative one is a gain.")
+        print(_aligned(["family", *columns], rows), end="\n\n")
 
 
 def report(before: Results, after: Results) -> list[Change]:

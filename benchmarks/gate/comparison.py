@@ -37,6 +37,7 @@ class Figure(NamedTuple):
 
 
 FIGURES = (
+    Figure("score", "score (nats)", np.positive, 0.04, np.mean),  # Errors that are 2 % larger cost this much.
     Figure("error_m", "error (m)", np.log, 0.02, lambda values: np.exp(np.mean(np.log(values)))),
     Figure("located", "located (%)", np.negative, 0.005, lambda values: 100 * np.mean(values)),
     Figure(
@@ -64,10 +65,7 @@ class Change(NamedTuple):
 
 def compare(before: Results, after: Results) -> Iterator[Change]:
     """Yield the change of every figure in each family of ``after``, and then in all of its teams."""
-    families: dict[str, list[str]] = {}
-    for name in after:
-        families.setdefault(name.partition("/")[0], []).append(name)
-    for family, names in {**families, ALL: list(after)}.items():
+    for family, names in _group_by_family(after).items():
         for figure in FIGURES:
             old, new = (_column(results, names, figure) for results in (before, after))
             is_known = np.isfinite(old + new)
@@ -79,6 +77,24 @@ def compare(before: Results, after: Results) -> Iterator[Change]:
             p_value = permutation_test(losses)
             is_loss = bool(p_value <= (LEVEL if family == ALL else FAMILY_LEVEL) and losses.mean() >= figure.least_loss)
             yield Change(family, figure, float(figure.pool(old)), float(figure.pool(new)), p_value, is_loss)
+
+
+def score_changes(before: Results, after: Results) -> dict[str, tuple[float, float]]:
+    """Return the mean change of the score and its standard error in nats, for each family and for ``ALL`` teams."""
+    found = {}
+    for family, names in _group_by_family(after).items():
+        changes = np.array([after[name].score - before[name].score for name in names])
+        changes = changes[np.isfinite(changes)]
+        if len(changes) > 1:
+            found[family] = float(changes.mean()), float(changes.std(ddof=1) / np.sqrt(len(changes)))
+    return found
+
+
+def _group_by_family(results: Results) -> dict[str, list[str]]:
+    families: dict[str, list[str]] = {}
+    for name in results:
+        families.setdefault(name.partition("/")[0], []).append(name)
+    return {**families, ALL: list(results)}
 
 
 def permutation_test(losses: Array) -> float:

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import csv
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from math import nan
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.gate.teams import GateTeam
+from benchmarks import tracker_alone
+from benchmarks.gate.restart import replay_with_restart
+from benchmarks.gate.teams import TRACKER, GateTeam
 from benchmarks.population import judge
-from benchmarks.scoring import run, typical_error
+from benchmarks.scoring import log_score, run, typical_error
 from dgorl import DgorlError
+from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.evaluation.records import PairRecord, collect
 from dgorl.io.output_files import atomic_file
 
 STORED = Path(__file__).with_name("stored.csv")
@@ -19,8 +24,9 @@ DECIMALS = 4
 
 
 class Result(NamedTuple):
-    """The figures of one team. The error and the coverage are NaN if nothing is located."""
+    """The figures of one team. The score, the error and the coverage are NaN if nothing is located."""
 
+    score: float
     error_m: float
     located: float
     coverage: float
@@ -31,16 +37,35 @@ class Result(NamedTuple):
 def measure(team: GateTeam) -> Result:
     """Replay a team, and return its figures over all pairs, rounded as they are stored."""
     try:
-        pairs = run(team.simulate(), team.initial, period=PERIOD_S).between_robots()
+        result = _score_tracker(team) if team.initial == TRACKER else _score_pairs(_replay(team))
     except Exception as error:
         error.add_note(f"This happened in the team {team.name}.")
         raise
+    return Result(*(round(value, DECIMALS) for value in result))
+
+
+def _score_tracker(team: GateTeam) -> Result:
+    found = tracker_alone.score(tracker_alone.prepare(team.simulate(), team.family), STATISTICS)
+    return Result(found.score, found.median_error_m, found.located, found.coverage, found.misled_s, nan)
+
+
+def _replay(team: GateTeam) -> list[PairRecord]:
+    """Return the records of the pairs that a team's family is about."""
+    log = team.simulate()
+    if team.family == "restored":
+        return collect(replay_with_restart(log, team.initial, PERIOD_S), log.truth).between_robots()
+    records = run(log, team.initial, period=PERIOD_S)
+    pairs = records.between_robots()
     if team.family == "tags":  # The robots would outnumber the tag.
         tag = max((pair.peer for pair in pairs), key=lambda name: (name.startswith("p"), name))
-        pairs = [pair for pair in pairs if pair.peer == tag]
+        return [pair for pair in pairs if pair.peer == tag]
+    return list(records.pairs.values()) if team.family == "fixes" else pairs
+
+
+def _score_pairs(pairs: Sequence[PairRecord]) -> Result:
     found = judge(pairs)
-    values = typical_error(pairs), found.score.located, found.score.coverage, found.misled_s, found.wrong_distance_s
-    return Result(*(round(value, DECIMALS) for value in values))
+    shares = found.score.located, found.score.coverage
+    return Result(log_score(pairs), typical_error(pairs), *shares, found.misled_s, found.wrong_distance_s)
 
 
 def write(path: Path, results: Mapping[str, Result]) -> None:

@@ -18,10 +18,17 @@ ERRANDS_S = 120.0
 SHIFT_S = 360.0
 SHIFT_AREA_M = 110.0
 """On a larger site, robots would not return from a distant errand within so short a shift."""
+STRAIGHT_S = 300.0
+"""The false information that straight driving can give takes minutes to build up."""
+REAL_RADIOS = Scenario(sensors=("range",), period=0.25, parked=5.0, range_sigma=0.03, range_bias=0.05, multipath=True)
+SKIDDING_TURN_SCALE = 0.62
+TRACKER = "tracker"
+ROUND_SPAN = 10_080
+"""The numbers of each further round are higher by this much. It is a multiple of each family's number of variants."""
 
 
 class GateTeam(NamedTuple):
-    """One team of a family, with ``known`` or ``unknown`` initial poses."""
+    """One team of a family, with ``known`` or ``unknown`` initial poses, or for the ``TRACKER`` alone."""
 
     family: str
     number: int
@@ -158,6 +165,55 @@ def _cluttered(number: int) -> Log:
     return simulate(replace(scenario, seed=number, gyro=number % 2 == 0))
 
 
+def _drive_straight(number: int, **changes: object) -> Log:
+    """Simulate a long drive with the errors of real radios, which do not state their noise."""
+    scenario = replace(REAL_RADIOS, seed=number, robots=3 + number % 3, declare_odometry=True, **changes)
+    scenario = replace(scenario, steps=round(STRAIGHT_S / scenario.period))
+    return Team(scenario, late_start_s=0.0, states_sigma=False).simulate()
+
+
+def _column(number: int) -> Log:
+    speed = 3.0 + number % 4
+    gyro = {"gyro": True, "gyro_rate": 8.0, "gyro_bias": 0.001}
+    motion = {"route": "road", "speed": speed, "spacing": 5.0 + 2.0 * speed, "comm_range": 60.0}
+    log = _drive_straight(number, period=0.125, odometry_type="ackermann", odometry_noise=0.4, **motion, **gyro)
+    return replace(log, configuration={**log.configuration, "motion": {"maximum_speed": 1.2 * speed}})
+
+
+def _lanes(number: int) -> Log:
+    gyro = {"gyro": True, "gyro_rate": 4.0} if number % 4 else {}
+    return _drive_straight(number, route="lanes", area=30.0, speed=0.8, **gyro)
+
+
+def _run_errands(number: int, seconds: float, **changes: object) -> Log:
+    """Simulate a short shift on a small site, with the errors of real radios."""
+    site = {"route": "shift", "area": 30.0, "spacing": 5.0, "speed": 1.0, "steps": round(seconds / REAL_RADIOS.period)}
+    gyro = {"gyro": True, "gyro_rate": 4.0} if number // 2 % 2 else {}
+    scenario = replace(REAL_RADIOS, seed=number, robots=3 + number % 3 // 2, **(site | gyro | changes))
+    return Team(scenario, late_start_s=0.0, states_sigma=False).simulate()
+
+
+def _measured_racks(number: int) -> Log:
+    return _run_errands(number, ERRANDS_S, racks=1.0, rack_excess=0.24, rack_spread=0.4)
+
+
+def _fixes(number: int) -> Log:
+    return _run_errands(number, ERRANDS_S, fixes=(("docks", "map", "lost", "gnss")[number % 4],))
+
+
+def _staying(number: int) -> Log:
+    log = _run_errands(number, 1.5 * ERRANDS_S, area=20.0, break_time=40.0, switched_off=1 + number % 3)
+    return replace(log, configuration={**log.configuration, "motion": {"stays_when_off": True}})
+
+
+def _first_turn(number: int) -> Log:
+    """Simulate a large team without gyros, in which one robot skids although nothing declares it."""
+    scenario = replace(REAL_RADIOS, seed=number, robots=9 + number % 4, route="warehouse", area=32.0, spacing=8.0)
+    log = simulate(replace(scenario, period=0.5, steps=80, parked=1.0, speed=0.8))
+    skids = _with_odometry(lambda m: replace(m, omega=m.omega / SKIDDING_TURN_SCALE) if m.robot == "r2" else m)
+    return replace(log, measurements=tuple(skids(m, 0.0) for m in log.measurements))
+
+
 FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "random": lambda number: draw_team(number).simulate(),
     "convoy": _convoy,
@@ -173,6 +229,13 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "large": _large,
     "shift": _shift,
     "clutter": _cluttered,
+    "column": _column,
+    "lanes": _lanes,
+    "racks": _measured_racks,
+    "fixes": _fixes,
+    "stays": _staying,
+    "restored": lambda number: _run_errands(number, ERRANDS_S),
+    "first_turn": _first_turn,
 }
 
 
@@ -180,10 +243,22 @@ def _alternating(family: str, first: int, count: int) -> list[GateTeam]:
     return [GateTeam(family, number, ("unknown", "known")[number % 2]) for number in range(first, first + count)]
 
 
+def _series(family: str, first: int, count: int, initial: str) -> list[GateTeam]:
+    return [GateTeam(family, number, initial) for number in range(first, first + count)]
+
+
 TEAMS = (
     *_alternating("large", 0, 4),  # The slowest teams come first, so that all processes finish together.
     *_alternating("shift", 1800, 9),
-    *(GateTeam("clutter", number, "known") for number in range(2000, 2016)),
+    *_series("clutter", 2000, 16, "known"),
+    *_series("column", 2100, 4, "unknown"),
+    *_series("column", 2104, 12, TRACKER),
+    *_series("lanes", 2200, 12, TRACKER),
+    *_alternating("racks", 2300, 12),
+    *_series("fixes", 2400, 12, "unknown"),
+    *_alternating("stays", 2500, 8),
+    *_alternating("restored", 2600, 8),
+    *_series("first_turn", 2700, 8, "known"),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
     *(GateTeam("random", number, "known") for number in (26, 40, 42, 47, 58, 65, 74)),
@@ -194,8 +269,13 @@ TEAMS = (
     *_alternating("rssi", 1300, 12),
     *_alternating("sensors", 1400, 14),
     *_alternating("uncalibrated", 1500, 14),
-    *(GateTeam("tags", number, "known") for number in range(20)),
+    *_series("tags", 0, 20, "known"),
     *_alternating("faulty", 1600, 16),
     *_alternating("kidnapped", 200, 16),
     *_alternating("stalled", 1704, 12),
 )
+
+
+def draw_round(round_number: int) -> list[GateTeam]:
+    """Return teams of the same families with other seeds. Round 0 consists of the ``TEAMS``."""
+    return [team._replace(number=team.number + round_number * ROUND_SPAN) for team in TEAMS]

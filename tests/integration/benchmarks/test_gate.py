@@ -9,15 +9,15 @@ import numpy as np
 import pytest
 from benchmarks.gate import results
 from benchmarks.gate.__main__ import main
-from benchmarks.gate.comparison import compare, most_changed, permutation_test
+from benchmarks.gate.comparison import compare, most_changed, permutation_test, score_changes
 from benchmarks.gate.results import Result
-from benchmarks.gate.teams import FAMILIES, TEAMS
-from benchmarks.scoring import has_wrong_distance, typical_error
+from benchmarks.gate.teams import FAMILIES, TEAMS, draw_round
+from benchmarks.scoring import has_wrong_distance, log_losses, typical_error
 
 from dgorl import Status
 from tests.integration.benchmarks.test_population import pair_with
 
-USUAL = Result(0.3, 0.8, 0.9, 0.0, 0.0)
+USUAL = Result(0.0, 0.3, 0.8, 0.9, 0.0, 0.0)
 BEFORE = {f"{family}/{number}/known": USUAL for family in ("convoy", "tags") for number in range(30)}
 TEAM = "tags/0/known"
 
@@ -32,7 +32,14 @@ def changed(count, **values):
 
 @pytest.mark.parametrize(
     ("field", "worse"),
-    [("error_m", 0.4), ("located", 0.7), ("coverage", 0.8), ("misled_s", 3.0), ("wrong_distance_s", 3.0)],
+    [
+        ("score", 0.5),
+        ("error_m", 0.4),
+        ("located", 0.7),
+        ("coverage", 0.8),
+        ("misled_s", 3.0),
+        ("wrong_distance_s", 3.0),
+    ],
 )
 def test_a_loss_in_many_teams_is_significant_and_a_gain_is_not(field, worse):
     after = changed(15, **{field: worse})
@@ -73,6 +80,41 @@ def test_the_error_counts_from_the_initialization_whatever_the_status():
 def test_a_distance_is_wrong_beyond_both_limits():
     polar = np.array([[1.4, 0.1, 0, 0], [1.6, 0.1, 0, 0], [4.0, 0.9, 0, 0], [nan] * 4])
     assert has_wrong_distance(replace(pair_with([0.0] * 4), polar=polar)).tolist() == [False, True, False, False]
+
+
+def test_the_score_is_best_for_the_true_covariance():
+    nees = np.random.default_rng(0).standard_normal((20_000, 2)) ** 2 @ np.ones(2)
+    small, right, large = (log_losses(nees / factor, factor * np.eye(2)).mean() for factor in (0.25, 1.0, 4.0))
+    assert right < min(small, large)
+
+
+def test_the_change_of_the_score_comes_with_its_standard_error():
+    changes = score_changes(BEFORE, BEFORE | changed(15, score=-1.0))
+    assert changes["convoy"] == (0.0, 0.0)
+    assert changes["tags"] == pytest.approx((-0.5, 0.5 / 29**0.5))
+
+
+def test_further_rounds_have_the_same_families_and_other_seeds():
+    first, second = draw_round(1), draw_round(2)
+    assert draw_round(0) == list(TEAMS)
+    assert [(team.family, team.initial) for team in first] == [(team.family, team.initial) for team in TEAMS]
+    assert len({*TEAMS, *first, *second}) == 3 * len(TEAMS)
+
+
+def test_further_rounds_never_replace_the_stored_results(capsys):
+    with pytest.raises(SystemExit):
+        main(["--rounds", "1", "--renew"])
+    assert "--stored FILE" in capsys.readouterr().err
+
+
+@pytest.mark.long
+def test_a_placebo_changes_the_scores_of_new_teams_but_not_what_is_stored(tmp_path, capsys):
+    teams = [team.name for team in draw_round(1) if team.family == "racks"][1:4:2]
+    options = ["--rounds", "1", "--only", *teams, "--stored", str(tmp_path / "stored.csv"), "--jobs", "1"]
+    assert main([*options, "--renew", "--placebo"]) == 0
+    assert "present → placebo" in capsys.readouterr().out
+    assert main(options) == 0
+    assert "0 of 2 teams have changed" in capsys.readouterr().out
 
 
 def test_every_team_has_a_stored_result():
