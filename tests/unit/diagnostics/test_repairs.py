@@ -27,7 +27,7 @@ from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.writer import write_folder
-from dgorl.measurements import ClockReading, Start
+from dgorl.measurements import ClockReading, Start, known_at
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.trajectory import dead_reckon
 from tests.support.sweeps import slow
@@ -540,3 +540,15 @@ def test_an_internal_error_of_the_quick_checks_does_not_end_a_run(tmp_path: Path
     write_folder(wired_team(seconds=3.0), tmp_path / "log")
     assert main(["run", str(tmp_path / "log"), "--no-report", "--json", "--out", str(tmp_path / "out")]) == 0
     assert json.loads(capsys.readouterr().out)["diagnosis"] == []
+
+
+@pytest.mark.parametrize("length", [2.0, 5.0, 20.0])
+@pytest.mark.parametrize("is_whole_team", [False, True])
+def test_a_pause_of_the_whole_recording_is_no_clock_step(length: float, is_whole_team: bool) -> None:
+    def is_cut(m: Any) -> bool:
+        return 23.0 < known_at(m) < 23.0 + length and (is_whole_team or m.robot == "r2")
+
+    streams = Streams([m for m in TEAM.measurements if not is_cut(m)], Configuration())
+    repairs = list_repairs(streams, float(streams.stamps[-1]), {})
+    suspects = {repair.robots for repair in repairs if repair.kind.startswith("step")}
+    assert suspects == (set() if is_whole_team else {("r2",)})

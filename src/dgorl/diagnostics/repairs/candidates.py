@@ -43,6 +43,7 @@ _LARGEST_DRIFT = 0.2
 """A timestamp drifts by at most this many seconds per second. More would distort any path into another."""
 _BACKWARD_SHARE = 0.75
 """Robots mostly drive forward, so one that reports this share of its travel as backward has the wrong sign."""
+_ONLY_THIS_LOG = "the repair that the doctor writes is valid only for this log"
 _FORWARD, _LEFT = "make its speed positive when it drives forward", "make counterclockwise turn rates positive"
 _SIGNS: Mapping[tuple[Axis, ...], tuple[str, str]] = {
     ("turn",): ("{} turns in the opposite direction: its ranges fit the mirror image of its odometry", _LEFT),
@@ -370,7 +371,7 @@ def _delays(
             f"{_whose(robot, sensors)} drift: their delay {'grows' if growth < 0 else 'falls'} by "
             f"{60 * abs(growth) / duration:.2f} s per minute, to {-middle - growth / 2:.1f} s at t = {span[1]:.0f} s"
         )
-        remedy = "read the sensor as fast as it sends, and synchronize the clocks; settings fit only this recording"
+        remedy = f"read the sensor as fast as it sends, and synchronize the clocks; {_ONLY_THIS_LOG}"
         return Verdict(what, remedy)
 
     starts = [(x / 2, x) for x in ((-1.5, -3.5, -6.0, -10.0, 1.5, 3.5) if is_common else (-2.0, -5.0, 2.0))]
@@ -380,11 +381,13 @@ def _delays(
 
 def _clock_steps(streams: Streams, robot: str, motion: tuple[SensorName, ...]) -> Iterator[Repair]:
     for start, end in clues.longest_gaps(streams, robot):
+        if clues.is_team_pause(streams, robot, start, end):
+            continue
         what = (
             f"odometry of {robot} and the ranges that involve {robot} disagree in time by {end - start:.1f} s from "
             f"t = {start:.12g} s{date_suffix(start)}: its clock was changed during the recording"
         )
-        verdict = Verdict(what, "set the clock before you record; settings fit only this recording")
+        verdict = Verdict(what, f"set the clock before you record; {_ONLY_THIS_LOG}")
         for sensors in (motion, (*motion, "range")):
             change = Change((Correction(sensors, robot, (start + end) / 2, time_offset=start - end),))
             yield _fixed(f"step {start}", (robot,), change, verdict, When.ALWAYS)
@@ -401,7 +404,7 @@ def _gyro_repairs(streams: Streams, robot: str) -> Iterator[Repair]:
     if jump := clues.bias_jump(streams, robot):
         since, size = jump
         what = f"the bias of the gyro of {robot} jumps by {size:.3f} rad/s at t = {since:.0f} s{date_suffix(since)}"
-        remedy = "let the robot rest now and then, so that the bias is measured; settings fit only this recording"
+        remedy = f"let the robot rest now and then, so that the bias is measured; {_ONLY_THIS_LOG}"
         change = Change((Correction(("gyro",), robot, since, yaw_rate_offset=-size),))
         yield _fixed("gyro", (robot,), change, Verdict(what, remedy), When.CLUE)
 

@@ -77,6 +77,18 @@ def longest_gaps(streams: Streams, robot: str) -> list[tuple[float, float]]:
     return [(float(wheels.end[k]), float(wheels.start[k + 1])) for k in longest]
 
 
+def is_team_pause(streams: Streams, robot: str, start: float, end: float) -> bool:
+    """Return whether the rest of the team is silent for most of a gap in a robot's odometry, given in seconds.
+
+    The witnesses are the other robots that record both before and after the gap, or else the ranges.
+    """
+    others = (wheels for name, wheels in streams.wheels.items() if name != robot)
+    witnesses = [wheels.end for wheels in others if wheels.start[0] < start and wheels.end[-1] > end]
+    stamps = np.concatenate([[start, end], *(witnesses or [streams.stamps])])
+    longest_silence = np.diff(np.sort(stamps.clip(start, end))).max()
+    return bool(longest_silence > max((end - start) / 2, MAX_ODOMETRY_GAP_S))
+
+
 def recording_delay(streams: Streams, robot: str) -> float | None:
     """Return by how many seconds a robot's odometry both begins and ends later than the others', if the two agree."""
     spans = {name: np.array([wheels.start[0], wheels.end[-1]]) for name, wheels in streams.wheels.items()}
