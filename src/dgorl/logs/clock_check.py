@@ -92,6 +92,7 @@ class ClockCheck:
         if doubtful_lines:
             self._report.note(
                 f"{table.path.name}:{min(doubtful_lines)}: time runs backwards here, so the rows are sorted. "
+                "Rows that are only grouped, as by channel or link, need no action. "
                 f"If the clock was set or restarted, {_SPLIT}."
             )
 

@@ -52,12 +52,18 @@ class Column:
 
     ``aliases`` lists other names in the order of preference, separated by spaces. An alias that starts with ``*``
     matches the end of a longer name, as in ``/odom/pose/position/x``. One that ends with ``*`` matches the beginning.
+    ``lookalikes`` are names that may mean something else, so they are not read, but the user gets this column's name.
     """
 
     name: str
     aliases: str = ""
     type: Literal["number", "time", "text"] = "number"
     units: Units = field(default_factory=dict)
+    lookalikes: str = ""
+
+    def looks_like(self, name: str) -> bool:
+        """Return whether a name in a header is one of the ``lookalikes``."""
+        return normalized(name) in map(normalized, self.lookalikes.split())
 
     @cached_property
     def _spellings(self) -> dict[str, tuple[int, str]]:

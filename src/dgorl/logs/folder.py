@@ -247,8 +247,14 @@ class _FolderReader:
                 yield from sensor_tables.between_robots(kind, table, self._team.configuration, report)
         for table in self._tables("relative_poses", [layouts.RELATIVE_POSES], ["from", "to"]):
             yield from sensor_tables.relative_poses(table, report)
+        fix_files = list(self._files.get("fixes", ()))
         yield from self._read_fixes()
         if not any(self._files.get(role) for role in (*_BETWEEN_ROBOTS, "fixes")):
+            if fix_files:
+                why = report.unread[str(fix_files[0].path.relative_to(self._path))]
+                raise LogError(
+                    fix_files[0].path, None, f"{why}; without its fixes, nothing in the log links the robots"
+                )
             unread = "".join(f"; {name} is not read ({why})" for name, why in list(report.unread.items())[:2])
             needed = ", ".join(f"{role}.csv" for role in (*_BETWEEN_ROBOTS, "fixes"))
             raise LogError(self._path, None, f"the log has no measurements between robots; add one of {needed}{unread}")

@@ -76,7 +76,11 @@ BEARING = Column("bearing", "azimuth angle aoa angle_of_arrival direction value"
 VARIANCE = Column("variance", "var")
 EXCHANGE = Column("exchange", "exchange_id", "text")
 ANTENNAS = (Column("from_antenna", type="text"), Column("to_antenna", type="text"))
-NLOS_PROBABILITY = Column("nlos_probability", "nlos_prob p_nlos prob_nlos probability_nlos")
+NLOS_PROBABILITY = Column(
+    "nlos_probability",
+    "nlos_prob p_nlos prob_nlos probability_nlos",
+    lookalikes="nlos is_nlos nlos_flag nlos_indicator nlos_score",
+)
 
 TUM_HEADER = ("t", "x", "y", "z", "qx", "qy", "qz", "qw")
 

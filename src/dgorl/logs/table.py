@@ -465,7 +465,13 @@ class _Reader:
         if unused and header.line:
             more = f" and {len(unused) - 6} more" if len(unused) > 6 else ""
             names = ", ".join(map(quoted, unused[:6])) + more
-            self._report.note(f"{self._path.name}: these columns are not used: {names}.")
+            missing = [column for column in header.layout.columns if column not in header.matches]
+            hints = "".join(
+                f" To use {quoted(name)} as `{column.name}`, rename it."
+                for column in missing
+                for name in filter(column.looks_like, unused)
+            )
+            self._report.note(f"{self._path.name}: these columns are not used: {names}.{hints}")
 
     def _append(self, fields: list[str], line: int) -> None:
         self._rows.append(fields)

@@ -119,3 +119,8 @@ def test_parts_with_the_same_motion_are_merged(tmp_path: Path, tables: Callable)
 def test_a_restart_is_found_in_a_table_that_is_newest_first(tmp_path: Path) -> None:
     with pytest.raises(dgorl.LogError, match="time runs backwards"):
         read(tmp_path, ranges=rows_of(lambda t: 2 + t % 80.01)[::-1])
+
+
+def test_the_note_on_grouped_rows_asks_for_no_action(tmp_path: Path) -> None:
+    rows = rows_of(float)
+    assert any("need no action" in note for note in read(tmp_path, ranges=rows + with_offset(rows, 0.5, 0.1)).notes)

@@ -245,3 +245,16 @@ def test_fixes_can_replace_the_measurements_between_robots(tmp_path: Path) -> No
     read_table(tmp_path, "t,robot,x,y\n1,r1,1,2\n1,r2,3,4\n")
     (tmp_path / "ranges.csv").unlink()
     assert len(fixes_in(formats.read(tmp_path))) == 2
+
+
+def test_a_log_with_nothing_but_gnss_asks_for_the_origin(tmp_path: Path) -> None:
+    read_table(tmp_path, "t,robot,lat,lon\n1,r1,48,11\n")
+    (tmp_path / "ranges.csv").unlink()
+    with pytest.raises(LogError, match=r"fixes\.csv: latitude and longitude need .*`origin") as caught:
+        formats.read(tmp_path)
+    assert "add one of" not in str(caught.value)
+
+
+def test_a_column_of_nlos_flags_gets_the_name_that_is_read(tmp_path: Path) -> None:
+    log = read_table(tmp_path, "t,from,to,range,NLOS\n1,r1,r2,3,0\n", "ranges.csv")
+    assert any("To use `NLOS` as `nlos_probability`, rename it" in note for note in log.notes)
