@@ -78,6 +78,8 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     if not summary["measurements"]:
         is_known = summary["initial"] == "known"
         result = "the estimates are dead reckoning from the initial poses" if is_known else "no peer can be located"
+        if summary.get("used", {}).get("fixes"):
+            result = "the estimates come from the odometry and the fixes alone"
         print_line(console, f"The log has no measurements between robots, so {result}.")
 
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import chain
+from itertools import chain, pairwise
 from statistics import median
 
+from dgorl.configuration import Configuration
 from dgorl.diagnostics.findings import Finding, note, ok, problem
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
 from dgorl.io.text import counted
 from dgorl.logs.log import Log
-from dgorl.measurements import Movement, RelativePose, Scalar
+from dgorl.measurements import Fix, Movement, RelativePose, Scalar
 from dgorl.sensing.kinds import KINDS, kind_of, robots_of
 
 AREA = "log"
@@ -24,10 +25,11 @@ _Pair = tuple[str, str]
 """A directed link: the robot that measures, and the robot or beacon that it measures."""
 
 
-def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
+def check_connectivity(log: Log, configuration: Configuration, duration: float) -> Iterator[Finding]:
     """Report measurement rates, and robots that are not linked to the team.
 
-    ``duration`` is the length of the log in seconds, without its pauses.
+    ``duration`` is the length of the log in seconds, without its pauses. The world frame links the surveyed beacons and
+    the robots that have fixes.
     """
     counts: dict[str, Counter[_Pair]] = defaultdict(Counter)
     per_second = Counter[tuple[str, _Pair, int]]()
@@ -41,9 +43,13 @@ def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
     if len(log.members) < 2:
         yield problem(AREA, "the log has only one robot, so there is no peer to localize", "record two or more robots")
         return
-    if not counts:
-        yield problem(AREA, "the log has no measurements between robots", "record ranges or RSSI")
+    with_fixes = {m.robot for m in log.measurements if isinstance(m, Fix)}
+    if not counts and len(with_fixes) < 2:
+        advice = "record ranges or RSSI" + (", or fixes of every robot" if with_fixes else "")
+        yield problem(AREA, "the log has no measurements between robots", advice)
         return
+    if not counts:
+        yield note(AREA, "the log has no measurements between robots, so peers are located only through their fixes")
     for kind, pairs in counts.items():
         rate = median(pairs.values()) / (duration or 1.0)
         yield ok(
@@ -58,7 +64,10 @@ def check_connectivity(log: Log, duration: float) -> Iterator[Finding]:
     yield from _missing_links([robot for robot in log.robots if robot in linked], links)
     # A name with neither odometry nor links is probably misspelled, which the check of the odometry reports.
     moving = {m.robot for m in log.measurements if isinstance(m, Movement)}
-    yield from _components([member for member in log.members if member in linked or member in moving], links)
+    members = [member for member in log.members if member in linked or member in moving]
+    surveyed = {name for name, position in configuration.beacons.items() if position is not None}
+    in_world = [member for member in members if member in with_fixes or member in surveyed]
+    yield from _components(members, links | set(pairwise(in_world)))
 
 
 def _excess_rates(per_second: Counter[tuple[str, _Pair, int]]) -> Iterator[Finding]:
@@ -90,5 +99,5 @@ def _components(members: Sequence[str], links: set[_Pair]) -> Iterator[Finding]:
     by_size = sorted(components, key=lambda names: (-len(names), sorted(names)))
     for names in by_size[1:]:
         what = f"no measurement links {', '.join(sorted(names))} to the rest of the team"
-        advice = "check the radios, and that all files spell the names alike; a robot without a link cannot be located"
+        advice = "check the radios, and that all files spell the names alike; a robot needs a link or fixes"
         yield problem(AREA, what, advice)

@@ -22,6 +22,7 @@ from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, find_quick_mistakes, try_repairs
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.stray_fixes import check_stray_fixes
 from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.sensors.odometry import motion_settings
@@ -107,7 +108,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     repaired = merge(configuration, report.settings, "the repairs")
     yield from check_plausibility(log, odometry, repaired)
     yield from uncertainties
-    yield from check_connectivity(log, sum(end - start for start, end in spans))
+    yield from check_connectivity(log, configuration, sum(end - start for start, end in spans))
     yield from _initial_poses_and_truth(log)
     yield from clocks
     if pauses and not _has_problem(clocks):
@@ -119,6 +120,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         yield from check_incidents(log, configuration, with_stalls=not report.mistakes)
     yield from (*bearings, *truth)
     yield from check_maps(log, configuration) if is_shared else ()
+    yield from check_stray_fixes(log, configuration)
     yield from check_tags(log, configuration)
     yield from check_anchors(log, repaired) if is_shared else ()
 

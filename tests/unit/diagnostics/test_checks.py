@@ -17,7 +17,7 @@ from dgorl.diagnostics.log import check_log
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
-from dgorl.measurements import Displacement, Odometry, Range, Rssi, Start, known_at
+from dgorl.measurements import Displacement, Fix, Odometry, Range, Rssi, Start, known_at
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
@@ -328,3 +328,31 @@ def test_only_a_gap_at_rest_is_covered_by_stays_when_off(stays: bool, speeds: tu
     assert gap.level is (Level.NOTE if is_kept else Level.WARNING)
     assert ("relocalized" in gap.advice) != is_kept
     assert ("stays_when_off: true" in gap.advice) == (not stays and not any(speeds))
+
+
+def fixes(robot: str) -> list[Fix]:
+    return [Fix(robot, float(k), 0.2 * k, 0.0, 0.0) for k in range(20)]
+
+
+@pytest.mark.parametrize(
+    ("rows", "beacons", "unlinked"),
+    [
+        ([*fixes("r1"), *fixes("r2"), *fixes("r3")], {}, None),
+        ([*fixes("r1"), *fixes("r2")], {}, "r3"),
+        ([*rssi("r1", "r2"), *fixes("r2"), *fixes("r3")], {}, None),
+        ([*rssi("r1", "r2"), *fixes("r3")], {}, "r3"),
+        ([*rssi("r1", "r2"), *rssi("a", "r1"), *rssi("b", "r3")], {"a": [0, 0], "b": [90, 0]}, None),
+        ([*rssi("r1", "r2"), *rssi("a", "r1"), *fixes("r3")], {"a": [0, 0], "b": [90, 0]}, None),
+        ([*rssi("r1", "r2"), *rssi("a", "r1"), *rssi("b", "r3")], {"a": [0, 0], "b": None}, "b, r3"),
+    ],
+)
+def test_the_world_links_surveyed_beacons_and_fixes(rows: list, beacons: dict, unlinked: str | None) -> None:
+    problems = texts(check_log(log(*ODOMETRY, *rows, configuration={"beacons": beacons})), Level.PROBLEM)
+    assert problems == ([f"no measurement links {unlinked} to the rest of the team"] if unlinked else [])
+
+
+@pytest.mark.parametrize(("moved", "is_named"), [([0], True), ([7], True), ([19], True), (range(7, 20), False)])
+def test_a_stray_fix_is_named_but_a_lasting_correction_is_not(moved: Iterable[int], is_named: bool) -> None:
+    rows = [replace(fix, y=4e4) if k in moved else fix for k, fix in enumerate(fixes("r1"))]
+    warnings = texts(check_log(log(*ODOMETRY, *RSSI, *rows)), Level.WARNING)
+    assert any("r1 has 1 stray position" in what for what in warnings) == is_named

@@ -40,10 +40,13 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "the clocks differ by {seconds:.0f} s: {robot} is measured at times when it has no odometry",
         "put the timestamps of {robot} on the team's clock",
     ),
-    ReasonCode.NOT_LINKED: ("no measurement connects the two robots", "come into range"),
+    ReasonCode.NOT_LINKED: (
+        "no measurement connects the two robots",
+        "come into radio range; without radios, both robots need fixes",
+    ),
     ReasonCode.OUT_OF_REACH: (
-        "{robot} is out of reach, and the uncertainty of its position by odometry alone exceeds the limit",
-        "come into range",
+        "no radio reaches {robot}, and its position by odometry and any fixes is too uncertain",
+        "come into radio range; without radios, use better fixes or raise `status.accuracy`",
     ),
     ReasonCode.SWITCHED_OFF: (
         "{robot} is or was switched off, and no measurement has confirmed its pose yet",
