@@ -24,6 +24,7 @@ from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
+from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import FramePose
 from dgorl.se2 import Array
@@ -149,6 +150,9 @@ class Inputs:
     @property
     def has_other_localizer(self) -> bool:
         """Whether the source of the robot's fixes publishes the transform to ``odom``, which can have one parent."""
+        # A subscription can outlive its entry in the topic map, and must never get the node's own transform.
+        if any(isinstance(sensor.fixes, TfFixReader) for sensor in list(self._sensors.values())):
+            return True
         source = self._map.robots[self._settings.robot].fix
         if source is None:
             return False

@@ -111,7 +111,7 @@ def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
     if entry.imu is not None:
         topics[entry.imu.topic] = IMU
     if entry.fix is not None:
-        topics.setdefault(entry.fix.topic, FIXES[0])
+        topics.setdefault(entry.fix.topic, FIXES[0] if entry.fix.child_frame is None else TRANSFORMS)
     return topics
 
 

@@ -18,13 +18,14 @@ from dgorl.live.ros2.odometry import LiveOdometry
 from dgorl.logs.bags.antennas import RADIO_SECTIONS, frame_of
 from dgorl.logs.bags.bag import Topic
 from dgorl.logs.bags.fields import Definitions, FieldError
-from dgorl.logs.bags.fix_messages import FixReader
+from dgorl.logs.bags.fix_messages import open_fix_reader
 from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
 from dgorl.logs.bags.imu import Averager, GyroReader
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import TF
 from dgorl.logs.bags.pose_messages import PoseReader, PoseSample, for_type, is_selected, source_reader
 from dgorl.logs.bags.stamps import header_stamp, seconds
+from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.logs.log import attribute_to_robot
 from dgorl.measurements import WORLD, Measurement, Range
@@ -93,8 +94,12 @@ class TopicReader:
         for take in self._takers:
             take(message, stamp_ns)
         poses = [pose for pose in self._read_poses(message) if self.odometry and is_selected(self.odometry, pose)]
-        has_own_stamps = self._type in TF and not self.uses_arrival_time
-        return message, stamp_ns, [(p, self._timed(p.stamp, arrival_ns) if has_own_stamps else stamp_ns) for p in poses]
+        is_tf = self._type in TF
+        return message, stamp_ns, [(p, self.time_transform(p.stamp, arrival_ns) if is_tf else stamp_ns) for p in poses]
+
+    def time_transform(self, header_ns: int, arrival_ns: int) -> int:
+        """Return the time of one transform of a TF message in nanoseconds, on the team's clock."""
+        return self._timed(0 if self.uses_arrival_time else header_ns, arrival_ns)
 
     def _timed(self, header_ns: int, arrival_ns: int) -> int:
         """Return the time of a measurement on the team's clock."""
@@ -171,7 +176,9 @@ class TopicSensor:
         self._odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
         self._gyro = GyroReader(robot, imu, tree, self.skipped) if imu and imu.topic == topic else None
         fix = bag_map.robots[robot].fix
-        self.fixes = FixReader(bag_map, robot, message_type, tree, self.skipped) if fix and fix.topic == topic else None
+        has_fixes = fix is not None and fix.topic == topic
+        self.fixes = open_fix_reader(bag_map, robot, message_type, tree, self.skipped) if has_fixes else None
+        self._has_started = False
         self._averager = Averager()
         self._is_radio = any(rule.section in RADIO_SECTIONS and rule.topics([topic]) for rule in bag_map.readings)
         if self._gyro is not None and message_type != IMU:
@@ -179,8 +186,15 @@ class TopicSensor:
 
     @property
     def faults(self) -> list[SensorFault]:
-        """The faults of the odometry on this topic, and the topic's backlog for as long as it lasts."""
+        """The faults of the odometry on this topic, and its missing transform or backlog for as long as that lasts."""
         faults = [] if self._odometry is None else self._odometry.faults
+        if isinstance(self.fixes, TfFixReader) and not self.fixes.has_pose and self._has_started:
+            began = seconds(self._first_arrival_ns or 0)
+            sensor = f"fix topic {self._topic}"
+            fault = SensorFault(
+                self._robot, sensor, began, "has no pose", "there are no fixes", self.fixes.missing_link
+            )
+            faults = [*faults, fault]
         if (since := self._late_since) is None:
             return faults
         symptom = f"arrives {self.reader.clock.backlog_ns * 1e-9:.1f} s late"
@@ -198,11 +212,10 @@ class TopicSensor:
         message, stamp_ns, poses = self.reader.read(raw, arrival_ns)
         if self._first_arrival_ns is None:
             self._first_arrival_ns = arrival_ns
-        has_started = arrival_ns - self._first_arrival_ns > STARTUP_S * 1e9
-        is_late = has_started and self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
+        self._has_started = arrival_ns - self._first_arrival_ns > STARTUP_S * 1e9
+        is_late = self._has_started and self.reader.clock.backlog_ns > LATE_INPUT_S * 1e9
         self._late_since = (self._late_since or seconds(stamp_ns)) if is_late else None
-        if self.fixes is not None and (fix := self.fixes.read(message, seconds(stamp_ns))):
-            yield fix_line(fix, hold=self.fixes.source.is_held, is_gnss=self.fixes.is_gnss)
+        yield from self._fix_lines(message, stamp_ns, arrival_ns)
         measurements: list[Measurement] = []
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
             measurements += self._averager.add(sample)
@@ -225,3 +238,13 @@ class TopicSensor:
                 yield line_of(measurement, author if self._robot == WORLD else None)
             except MeasurementError as error:
                 self.skipped[f"{error}, on {self._topic}"] += 1
+
+    def _fix_lines(self, message: Any, stamp_ns: int, arrival_ns: int) -> Iterator[bytes]:
+        if (reader := self.fixes) is None:
+            return
+        items: list[tuple[int, Any]] = [(stamp_ns, message)]
+        if isinstance(reader, TfFixReader):
+            items = [(self.reader.time_transform(header, arrival_ns), pose) for header, pose in reader.select(message)]
+        for item_ns, item in items:
+            if fix := reader.read(item, seconds(item_ns)):
+                yield fix_line(fix, hold=reader.source.is_held, is_gnss=reader.is_gnss)

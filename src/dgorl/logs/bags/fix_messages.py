@@ -12,8 +12,9 @@ from dgorl.errors import MeasurementError
 from dgorl.io.text import brief, quoted
 from dgorl.logs.bags.antennas import antenna_in, frame_of
 from dgorl.logs.bags.mapping import BagMap
-from dgorl.logs.bags.message_types import FIXES, NAV_SAT_FIX
+from dgorl.logs.bags.message_types import FIXES, NAV_SAT_FIX, TF
 from dgorl.logs.bags.relative import ROS
+from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree, rotations_of
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
@@ -39,7 +40,10 @@ class FixReader:
         source = bag_map.robots[robot].fix
         assert source is not None
         if kind not in FIXES:
-            what = f"{source.topic} is a {kind}; name a topic with one of the types {', '.join(FIXES)}"
+            what = f"{source.topic} is a {kind}; name a topic with one of the types {', '.join(FIXES)}, or TF"
+            raise bag_map.error(f"robots.{robot}.fix", what)
+        if source.child_frame is not None:
+            what = f"{source.topic} is a {kind}, but `child_frame` is only for a TF topic; remove it"
             raise bag_map.error(f"robots.{robot}.fix", what)
         self.source = source
         self.is_gnss = kind == NAV_SAT_FIX
@@ -102,6 +106,13 @@ class FixReader:
     def _check(self, position: tuple[float, float], variances: tuple[float, ...]) -> None:
         if reason := invalid_fix(position, round_variances(variances), is_gnss=self.is_gnss):
             raise MeasurementError(reason)
+
+
+def open_fix_reader(
+    bag_map: BagMap, robot: str, kind: str, tree: TransformTree, skipped: Counter[str]
+) -> FixReader | TfFixReader:
+    """Return the reader for a robot's ``fix``, whose topic has the message type ``kind``. Raises LogError."""
+    return TfFixReader(bag_map, robot, tree, skipped) if kind in TF else FixReader(bag_map, robot, kind, tree, skipped)
 
 
 def _heading(q: Any, T_base_child: Array) -> float | None:

@@ -148,13 +148,16 @@ class _Reader:
     def _fix(self, key: str, value: Any) -> FixSource | None:
         if value is None or isinstance(value, str):
             return None if value is None else FixSource(value)
-        data = dict(self._mapping(key, value, ("topic", "frame", *FIX_SIGMAS, *FIX_SWITCHES)))
+        data = dict(self._mapping(key, value, ("topic", "frame", "child_frame", *FIX_SIGMAS, *FIX_SWITCHES)))
         options = {name: data.pop(name) for name in (*FIX_SIGMAS, *FIX_SWITCHES) if name in data}
         for name, given in options.items():
             if name in FIX_SWITCHES and not isinstance(given, bool):
                 raise self._error(f"{key}.{name}", f"must be true or false, got {brief(repr(given))}")
             if name in FIX_SIGMAS and not SMALLEST_SIGMA <= self._number(f"{key}.{name}", given) <= LARGEST:
                 raise self._error(f"{key}.{name}", f"must be a positive number of meters or radians, got {given}")
+        if "child_frame" in data and options.get("owns_tf") is False:
+            why = "because the node would read its own transform as a fix"
+            raise self._error(f"{key}.owns_tf", f"cannot be false for a fix from TF, {why}; remove it")
         return FixSource(**self._texts(key, data), **options)
 
     def _source(self, key: str, value: Any) -> PoseSource | None:

@@ -89,7 +89,8 @@ class FixSource:
 
     ``sigma`` and ``heading_sigma`` replace the messages' covariance, and ``heading`` can turn their headings off.
     ``owns_tf`` says whether the source publishes the transform to ``odom``, which is assumed for all but GNSS.
-    ``frame`` declares that a frame is the world although it looks like that of the odometry.
+    ``frame`` declares that a frame is the world although it looks like that of the odometry. A TF topic needs both
+    ``frame`` and ``child_frame``, which is the robot's body or its ``odom``.
     """
 
     topic: str
@@ -100,6 +101,7 @@ class FixSource:
     latched: bool | None = None
     owns_tf: bool | None = None
     frame: str | None = None
+    child_frame: str | None = None
 
     @property
     def is_held(self) -> bool:

@@ -94,14 +94,14 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
         sender = robot_in_topic(topic, bag_map.robots)
         streams.append(Stream(topic, topic, sender, whole_messages(bag, topic), _all_of(takers)))
     fixes = {n: RobotFixes(bag, bag_map, n, r.tree, account) for n, r in robots.items() if bag_map.robots[n].fix}
-    latched = [each.stream for each in fixes.values() if each.source.is_latched]
-    streams += [each.stream for each in fixes.values() if not each.source.is_latched]
+    followers = [each.stream for each in fixes.values() if each.has_odometry_clock]
+    streams += [each.stream for each in fixes.values() if not each.has_odometry_clock]
     clocks = _clocks(bag, bag_map, streams, account)
-    for stream in latched:
+    for stream in followers:
         clocks.add_latched(
             stream.name, next((s.name for s in streams if s.is_odometry and s.robot == stream.robot), "")
         )
-    _feed(bag, [*streams, *latched], clocks, account, options.watch)
+    _feed(bag, [*streams, *followers], clocks, account, options.watch)
     measurements: list[Any] = harvest.readings
     if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
         measurements = [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in measurements]

@@ -8,11 +8,12 @@ from typing import Any
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.logs.bags.bag import Bag
-from dgorl.logs.bags.fix_messages import FixReader
+from dgorl.logs.bags.fix_messages import open_fix_reader
 from dgorl.logs.bags.harvest import require_topic
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.robot_motion import Account, Stream, whole_messages
 from dgorl.logs.bags.stamps import seconds
+from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import Fix, Movement, known_at
 from dgorl.sensing.fixes import TOO_FAR, FarFixError, are_outliers, project_gnss
@@ -20,7 +21,10 @@ from dgorl.sensing.held_fix import STARTUP_S, FixRepeater
 
 
 class RobotFixes:
-    """Receives the messages of a robot's ``fix`` through ``stream``. Raises LogError if that does not fit the bag."""
+    """Receives the messages of a robot's ``fix`` through ``stream``. Raises LogError if that does not fit the bag.
+
+    With ``has_odometry_clock``, the stream's own delays say nothing about its clock, and it must be read only once.
+    """
 
     def __init__(self, bag: Bag, bag_map: BagMap, name: str, tree: TransformTree, account: Account) -> None:
         source = bag_map.robots[name].fix
@@ -28,15 +32,24 @@ class RobotFixes:
         self._key = f"robots.{name}.fix"
         require_topic(bag, bag_map, self._key, source.topic)
         self.source = source
-        self.stream = Stream(f"{source.topic} (fix)", source.topic, name, whole_messages(bag, source.topic), self._take)
         self._map = bag_map
         self._skipped = account.skipped
         self._time_offset = bag_map.robots[name].time_offset
-        self._reader = FixReader(bag_map, name, bag.topics[source.topic].type, tree, account.skipped)
+        kind = bag.topics[source.topic].type
+        self._reader = reader = open_fix_reader(bag_map, name, kind, tree, account.skipped)
+        self.has_odometry_clock = source.is_latched or isinstance(reader, TfFixReader)
+        whole = whole_messages(bag, source.topic)
+
+        def select(message: Any, publisher: str) -> list[tuple[int, Any]]:
+            return reader.select(message) if isinstance(reader, TfFixReader) else whole(message, publisher)
+
+        self.stream = Stream(f"the fixes of {name} ({source.topic})", source.topic, name, select, self._take)
         self._fixes: list[Fix] = []
 
     def fixes(self, odometry: Sequence[Movement], configuration: Configuration) -> list[Fix]:
         """Return the fixes in the world frame, with the repetitions of held ones. Raises LogError."""
+        if isinstance(self._reader, TfFixReader) and not self._reader.has_pose:
+            raise self._map.error(self._key, self._reader.missing_link)
         fixes = [fix for fix in self._fixes if odometry and fix.stamp >= odometry[0].start - STARTUP_S]
         if early := len(self._fixes) - len(fixes):
             self._skipped[f"fix from before the odometry on {self.source.topic}"] += early

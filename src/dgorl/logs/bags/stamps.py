@@ -28,13 +28,14 @@ def stamp_getter(definitions: Definitions, kind: str) -> Stamp | None:
     """Return the timestamp getter for a message type: its header, a ``stamp`` field, or PX4's microseconds."""
     fields = {name: content[1] for name, content in fields_of(definitions, kind).items()}
     if fields.get("header") == "std_msgs/msg/Header":
-        return lambda message: _nanoseconds(message.header.stamp)
+        return lambda message: nanoseconds(message.header.stamp)
     if fields.get("stamp") == "builtin_interfaces/msg/Time":
-        return lambda message: _nanoseconds(message.stamp)
+        return lambda message: nanoseconds(message.stamp)
     if kind.startswith("px4_msgs/") and "timestamp" in fields:
         return lambda message: 1000 * int(getattr(message, "timestamp_sample", 0) or message.timestamp)
     return None
 
 
-def _nanoseconds(time: Any) -> int:
+def nanoseconds(time: Any) -> int:
+    """Convert a ROS ``Time`` to nanoseconds."""
     return int(time.sec * 1_000_000_000 + time.nanosec)

@@ -27,6 +27,17 @@ def rotations_of(quaternions: Array) -> Array:
     return np.asarray(matrices.transpose(2, 0, 1))
 
 
+def matrix_of(link: Any) -> Array | None:
+    """Return a ``TransformStamped`` as a matrix (4, 4), or None if its quaternion is null."""
+    t, q = link.transform.translation, link.transform.rotation
+    if not (q.x or q.y or q.z or q.w):
+        return None
+    matrix = np.eye(4)
+    matrix[:3, :3] = rotations_of(np.array([[q.x, q.y, q.z, q.w]]))[0]
+    matrix[:3, 3] = t.x, t.y, t.z
+    return matrix
+
+
 def is_base_frame(frame: str) -> bool:
     """Return whether a frame is named like a robot's body frame in REP 105, with any prefix."""
     return _BASE_FRAME.search(frame) is not None
@@ -63,11 +74,12 @@ class TransformTree:
 
     def add_link(self, link: Any) -> None:
         """Store one ``TransformStamped``."""
-        t, q = link.transform.translation, link.transform.rotation
-        if q.x or q.y or q.z or q.w:
-            matrix = np.eye(4)
-            matrix[:3, :3], matrix[:3, 3] = rotations_of(np.array([[q.x, q.y, q.z, q.w]]))[0], (t.x, t.y, t.z)
+        if (matrix := matrix_of(link)) is not None:
             self._parents[link.child_frame_id.lstrip("/")] = link.header.frame_id.lstrip("/"), matrix
+
+    def pose_in(self, ancestor: str, frame: str) -> Array | None:
+        """Return ``T_ancestor_frame`` (4, 4), or None unless fixed transforms lead from ``ancestor`` to ``frame``."""
+        return self._ancestors(frame).get(ancestor)
 
     def mounting_of(self, frame: str) -> Array | None:
         """Return ``T_base_frame`` (4, 4) for a frame whose pose is reported, or None unless another is the base."""

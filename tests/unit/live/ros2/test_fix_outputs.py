@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
+import numpy as np
 import pytest
 from msgspec.structs import replace
 
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.inputs import Inputs
+from dgorl.live.ros2.live_map import TRANSFORMS
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.telemetry.report import OwnPose
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.sensing.faults import wrong_fixes
+from tests.support.bags import team
 from tests.support.bags.recorder import odometry
 from tests.unit.live.ros2.test_bridge import TRACKED, TYPES, FakeNode, live_map, report
+from tests.unit.logs.bags.test_tf_fixes import slam, world_pose
 
 OWN = OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+FROM_TF = {"topic": "/tf", "frame": "map", "child_frame": "base_link"}
 
 
 @pytest.mark.parametrize(
@@ -28,6 +34,7 @@ OWN = OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 
         ("/amcl_pose", "world", False),
         ({"topic": "/amcl_pose", "owns_tf": False}, "world", True),
         ("/gnss", "world", True),
+        (FROM_TF, "world", False),
     ],
 )
 def test_the_transform_needs_the_world_and_no_other_owner(
@@ -49,3 +56,43 @@ def test_the_status_names_the_robot_with_wrong_fixes(lost: str, level: int) -> N
     own, fault = messages.status(replace(report({}), team_pose=OWN, faults=(wrong_fixes(lost, 3.0),)), {})["status"]
     assert own["level"] == level
     assert fault["name"] == f"dgorl/r1/sensors/fix/{lost}"
+
+
+@pytest.mark.parametrize("clock_error", [0.0, 3600.0])
+@pytest.mark.parametrize("source", ["/odom", {"topic": "/tf", "frame": "odom", "child_frame": "base_link"}])
+def test_tf_gives_fixes_on_the_robots_clock(tmp_path: Path, source: str | dict, clock_error: float) -> None:
+    node = FakeNode({"/tf": TRANSFORMS})
+    sent = list[bytes]()
+    now = [0.0]
+    topics = live_map(tmp_path, {"r1": {"odometry": source, "fix": FROM_TF}})
+    Inputs(BridgeSettings("r1", [], topics, now=lambda: now[0]), node, sent.append, subscribe_early=True).poll()
+    for each in slam():
+        now[0] = each.log * 1e-9 + clock_error
+        node.deliver("/tf", each.message)
+    fixes = [line for line in map(json.loads, sent) if line["type"] == "fix"]
+    steps = [10 * (fix["stamp"] - clock_error - team.START * 1e-9) for fix in fixes]
+    assert len(fixes) > 20
+    np.testing.assert_allclose([(f["x"], f["y"], f["theta"]) for f in fixes], list(map(world_pose, steps)), atol=1e-4)
+
+
+def test_a_missing_transform_is_a_fault_until_it_arrives(tmp_path: Path) -> None:
+    node = FakeNode({"/tf": TRANSFORMS})
+    now = [0.0]
+    topics = live_map(tmp_path, {"r1": {"odometry": "/odom", "fix": FROM_TF}})
+    inputs = Inputs(BridgeSettings("r1", [], topics, now=lambda: now[0]), node, lambda _: None, subscribe_early=True)
+    inputs.poll()
+    for each in slam(corrections=0):
+        now[0] += 1.0
+        node.deliver("/tf", each.message)
+    assert any("no transform on /tf leads from `map`" in fault.advice for fault in inputs.faults())
+    for each in slam():
+        node.deliver("/tf", each.message)
+    assert not any("no transform" in fault.advice for fault in inputs.faults())
+
+
+def test_a_node_that_still_reads_tf_after_a_reload_publishes_no_transform(tmp_path: Path) -> None:
+    topics = live_map(tmp_path, {"r1": {"odometry": "/odom", "fix": FROM_TF}})
+    inputs = Inputs(BridgeSettings("r1", [], topics), FakeNode({}), lambda _: None, subscribe_early=True)
+    inputs.poll()
+    inputs.use_map(live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    assert inputs.has_other_localizer
