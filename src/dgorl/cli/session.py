@@ -25,6 +25,7 @@ from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport
 from dgorl.diagnostics.setting_names import check_setting_names
+from dgorl.diagnostics.stray_fixes import check_stray_fixes
 from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
@@ -37,6 +38,7 @@ from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wro
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.evaluation.tag_links import with_tag_readings
+from dgorl.evaluation.world_poses import describe_missing_world
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
 from dgorl.io.text import json_line
@@ -44,6 +46,7 @@ from dgorl.logs.account import account_of
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log, measured_in
 from dgorl.logs.time_span import TimeSpan, crop
+from dgorl.measurements import Fix
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
@@ -100,6 +103,8 @@ def run_session(session: Session, *, as_json: bool) -> None:
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
     print_summary(summary, console)
+    for entry in summary.get("no_world_pose", ()):
+        print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
     _print_diagnosis(summary, session.log, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
     print_line(console, f"Results: {session.out}")
@@ -184,6 +189,7 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     log, configuration = apply_corrections(log, configuration)
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
     findings += check_tag_settings(log, configuration)
+    findings += check_stray_fixes(log, configuration)
     findings += check_maps(log, configuration) if configuration.clock == "shared" else ()
     doubts = check_anchors(log, configuration, proves=False) if configuration.clock == "shared" else []
     findings += (each for each in doubts if each.level in (Level.WARNING, Level.PROBLEM))
@@ -263,6 +269,10 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             records = with_tag_readings(records, shown_log.measurements, corrected)
         if session.may_have_mistakes and session.estimator in OURS and _is_poor(records, configuration):
             about["diagnosis"] = _diagnose(crop(session.log, session.span), configuration)
+        fixes = [m for m in log.measurements if isinstance(m, Fix)]
+        missing = describe_missing_world(records, configuration.status, fixes)
+        if missing and session.estimator in OURS:
+            about["no_world_pose"] = missing
         with show_activity("writing results", errors):
             summary = output.write(
                 records, configuration, about, folder, count_recorded(shown_log.measurements), session.log.settings()

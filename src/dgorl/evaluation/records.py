@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -20,6 +21,7 @@ from dgorl.estimate import (
     Status,
     TeamCalibration,
     TeamFormation,
+    TeamFrameStatus,
     TeamPose,
     polar_of,
 )
@@ -122,6 +124,7 @@ class Records:
         team_poses: For each ego robot, its poses in the team frame by update time. Updates without one are omitted.
         tag_readings: The edges of the measurements of tags, in the order of time.
         outages: For each silent radio or wrong fix, the time of the last update that reported it.
+        team_frame_statuses: For each ego robot, how many updates had each status that gives no pose in the team frame.
     """
 
     egos: tuple[str, ...]
@@ -141,6 +144,7 @@ class Records:
     team_poses: Mapping[str, Mapping[float, TeamPose]] = field(default_factory=dict)
     tag_readings: tuple[Edge, ...] = ()
     outages: Outages = field(default_factory=dict)
+    team_frame_statuses: Mapping[str, Mapping[TeamFrameStatus, int]] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -168,6 +172,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     left_out: list[tuple[float, str, str, LinkState]] = []
     exchanges: list[Exchange] = []
     team_poses: dict[str, dict[float, TeamPose]] = {}
+    team_frame_statuses = defaultdict[str, Counter[TeamFrameStatus]](Counter)
     stalled: dict[str, set[int]] = {}
     outages: dict[SensorFault, float] = {}
     for tick in ticks:
@@ -188,6 +193,8 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 stalled.setdefault(ego, set()).add(len(stamps) - 1)
             if estimate.team_pose is not None:
                 team_poses.setdefault(ego, {})[tick.stamp] = estimate.team_pose
+            else:
+                team_frame_statuses[ego][estimate.team_frame_status] += 1
             if estimate.formation is not None:
                 formations[estimate.formation.stamp] = estimate.formation
             if estimate.calibration is not None:
@@ -217,6 +224,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(left_out),
         team_poses=team_poses,
         outages=outages,
+        team_frame_statuses=dict(team_frame_statuses),
     )
 
 

@@ -1,0 +1,54 @@
+"""A run says why robots have no world pose, and does not deny what fixes alone achieve."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from dgorl import Fix, Range, Scenario, simulate
+from dgorl.cli.main import main
+from dgorl.logs.log import in_order
+from dgorl.logs.writer import write_folder
+
+
+def write_log(folder: Path, sigma: float, robots: tuple[str, ...] = ("r1", "r2")) -> None:
+    """Write a log without ranges, in which some robots have fixes with a standard deviation in meters."""
+    log = simulate(Scenario(robots=2, steps=20, area=10, sensors=("range",)))
+    fixes = [Fix(robot, *row, sigma=sigma) for robot in robots for row in log.truth[robot].tolist()]
+    others = [m for m in log.measurements if not isinstance(m, Range)]
+    write_folder(replace(log, measurements=in_order([*others, *fixes])), folder / "log")
+
+
+def run(folder: Path, *options: str) -> list[dict]:
+    main(["run", str(folder / "log"), "--out", str(folder / "out"), "--no-report", *options])
+    return json.loads((folder / "out" / "summary.json").read_text()).get("no_world_pose", [])
+
+
+def test_the_suggested_accuracy_gives_world_poses(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_log(tmp_path, 2.0)
+    (entry,) = run(tmp_path)
+    assert "r1, r2 never had a world pose" in capsys.readouterr().out
+    (tmp_path / "site.yaml").write_text(re.findall(r"`(status: .*?)`", entry["advice"])[0])
+    assert run(tmp_path, "--config", str(tmp_path / "site.yaml")) == []
+    assert ",world," in (tmp_path / "out" / "team_frame.csv").read_text()
+
+
+def test_fixes_that_are_too_coarse_for_any_limit_are_named(tmp_path: Path) -> None:
+    write_log(tmp_path, 5.0)
+    (entry,) = run(tmp_path)
+    assert "the fixes have a σ of 5.0 m or more" in entry["what"]
+
+
+def test_a_robot_without_any_link_to_the_world_is_named(tmp_path: Path) -> None:
+    write_log(tmp_path, 0.05, ("r1",))
+    assert [entry["robots"] for entry in run(tmp_path)] == [["r2"]]
+
+
+def test_good_fixes_need_no_ranges(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_log(tmp_path, 0.05)
+    assert run(tmp_path) == []
+    assert "no peer can be located" not in capsys.readouterr().out
