@@ -11,16 +11,14 @@ import numpy as np
 
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import TeamFrameStatus
+from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.status import measure_uncertainty
-from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.measurements import WORLD, Fix
 
 _MARGIN = 1.2
 """A suggested limit exceeds the typical uncertainty by this factor, so that most updates meet it."""
-_WIDEST_M = TRACKING.parting_sigma_m / 2
-"""A robot joins the world only if its fixes give its position with less than this standard deviation."""
 _CAUSES = {
     TeamFrameStatus.UNCERTAIN: ("the pose is too uncertain", "add fixes, or raise `status.accuracy`"),
     TeamFrameStatus.INCONSISTENT: ("the measurements contradict the odometry", "check the log with `dgorl doctor`"),
@@ -55,8 +53,8 @@ def describe_missing_world(records: Records, limits: StatusLimits, fixes: Sequen
 def _describe_missing_link(fixes: Sequence[Fix], limits: StatusLimits) -> tuple[str, str]:
     """Return the cause and the advice for robots that were never tied to the world."""
     best_m = sqrt(min((max(fix.full_covariance[0], fix.full_covariance[3]) for fix in fixes), default=0.0))
-    if best_m >= _WIDEST_M:
-        cause = f"the fixes have a σ of {best_m:.1f} m or more, but it must be below {_WIDEST_M:g} m"
+    if best_m >= FIXES.position_sigma_m:
+        cause = f"the fixes have a σ of {best_m:.1f} m or more, but it must be below {FIXES.position_sigma_m:g} m"
         return cause, "state their `sigma` if they are better, or use a better source; `status.accuracy` cannot help"
     cause = "the fixes, beacons and ranges do not determine a position and a heading in the world"
     advice = "a robot needs fixes of its own, or a located peer that has a world pose"

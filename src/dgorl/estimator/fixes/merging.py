@@ -14,6 +14,7 @@ from dgorl.ellipse import major_sigma
 from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose
+from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Prior, Step, single_component
 from dgorl.estimator.graph.marginalization import relative_covariance
@@ -24,8 +25,6 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
-_WIDEST_M = TRACKING.parting_sigma_m / 2
-"""With a larger σ of its world position, a component would part again at once."""
 
 
 def merge_by_fixes(
@@ -56,7 +55,7 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     """Return the tracks that replace the given ones, or none if the fixes of ``keys`` are not enough."""
     component = _with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
-    if found is None or found.sigma > _WIDEST_M:
+    if found is None or found.sigma > FIXES.position_sigma_m:
         return []
     if world is None:
         return [_start(step, component, found, _EMPTY_WORLD, [own])]
@@ -65,7 +64,7 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
     near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
     # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
-    limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else _WIDEST_M
+    limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else FIXES.position_sigma_m
     if hypot(found.sigma, min(near or sigmas.values())) <= limit:
         return [_start(step, component, found, known, [own, world])]
     if min(sigmas.values()) <= 2 * found.sigma:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from dgorl.estimator.tracking.tuning import TRACKING
+
 
 @dataclass(frozen=True)
 class FixTuning:
@@ -13,6 +15,8 @@ class FixTuning:
     """Positions without a heading are aligned with the paths of this many seconds, over which odometry is rigid."""
     heading_sigma_rad: float = 0.3
     """A component joins the world once its rotation is known this well, so that the tracker can linearize it."""
+    position_sigma_m: float = TRACKING.parting_sigma_m / 2
+    """Its position must be known this well too. Otherwise the component would part again at once."""
     outlier_s: float = 1.5
     """Fixes that are wrong for a shorter time are only left out, and not reported."""
     patience_s: float = 60.0

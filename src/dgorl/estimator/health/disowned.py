@@ -23,8 +23,9 @@ def without_disowned(checkpoint: Checkpoint, disowned: Set[SegmentKey]) -> Check
 
     Known initial poses cannot be found again, so their component only loses the segments.
     """
-    estimates = (*checkpoint.components, *checkpoint.hypothesis_sets, *(each.component for each in checkpoint.alone))
-    robots = {key.robot for each in estimates for key in each.segments if key in disowned}
+    tracked = {key for each in (*checkpoint.tracks, *checkpoint.alone) for key in each.members}
+    searched = {key for each in checkpoint.hypothesis_sets for key in each.segments}
+    robots = {key.robot for key in disowned & (tracked | searched)}
     if not robots:
         return checkpoint
     for track in checkpoint.tracks:

@@ -23,13 +23,6 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, MAX_ODOMETRY_GAP_S
 from dgorl.estimator.tracking.track import Track
 from dgorl.sensing.faults import SensorFault, silent_radio
 
-_MISFIT_M = 2.0
-"""A position that fits a radio's ranges worse than another one by this much is ruled out."""
-_EDGE_SHARE = 0.95
-"""A link that ends beyond this share of its longest range may have ended because of the distance."""
-_TOGETHER_S = 1.0
-"""Anchors whose last ranges are this close in time have fallen silent for the same reason."""
-
 
 class Radio(NamedTuple):
     """What is known of the ranges of one robot, beacon or tag."""
@@ -198,8 +191,8 @@ class _Surroundings:
         """Return whether an anchor, or one that fell silent with it, lost a partner nearer than it had measured."""
         known = self.radios.by_name
         silent = (known[each] for each in self.view.given.beacons if each in known and each not in self.heard)
-        together = (each for each in silent if abs(each.heard_at - known[name].heard_at) <= _TOGETHER_S)
-        return any(each.partners.get(partner, inf) < _EDGE_SHARE * each.longest_m for each in together)
+        together = (each for each in silent if abs(each.heard_at - known[name].heard_at) <= SILENCE.together_s)
+        return any(each.partners.get(partner, inf) < SILENCE.edge_share * each.longest_m for each in together)
 
     def _tracked_distances(self, name: str) -> Iterator[float]:
         """Yield the estimated distances to other radios, each increased by the standard deviation of its position."""
@@ -222,7 +215,7 @@ def _find_positions(circles: Sequence[tuple[complex, float]]) -> list[complex]:
     """Return the intersections of circles, each a center and a radius, that fit all of them about equally well."""
     points = [point for a, b in combinations(circles, 2) for point in _intersect(*a, *b)]
     misfits = [max(abs(abs(point - center) - radius) for center, radius in circles) for point in points]
-    return [point for point, misfit in zip(points, misfits, strict=True) if misfit <= min(misfits) + _MISFIT_M]
+    return [point for point, misfit in zip(points, misfits, strict=True) if misfit <= min(misfits) + SILENCE.misfit_m]
 
 
 def _intersect(a: complex, radius_a: float, b: complex, radius_b: float) -> list[complex]:

@@ -55,6 +55,12 @@ class SilenceTuning:
     """The reach follows this many lost links, so that it adapts when the team moves to another area."""
     shortest_baseline_m: float = 1.0
     """The ranges of two anchors that are closer than this give no useful position."""
+    misfit_m: float = 2.0
+    """A position that fits a radio's ranges worse than another one by this much is ruled out."""
+    edge_share: float = 0.95
+    """A link that ends beyond this share of its longest range may have ended because of the distance."""
+    together_s: float = 1.0
+    """Anchors whose last ranges are this close in time have fallen silent for the same reason."""
 
 
 SILENCE = SilenceTuning()

@@ -45,7 +45,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "come into radio range; without radios, both robots need fixes",
     ),
     ReasonCode.OUT_OF_REACH: (
-        "no radio reaches {robot}, and its position by odometry and any fixes is too uncertain",
+        "no radio reaches {robot}, and the uncertainty of its position by odometry and any fixes exceeds the limit",
         "come into radio range; without radios, use better fixes or raise `status.accuracy`",
     ),
     ReasonCode.SWITCHED_OFF: (
