@@ -59,7 +59,8 @@ SourceModel source_of(nb::handle given) {
           field<double>(given, "slow"),
           field<double>(given, "least_slow"),
           field<double>(given, "link_offset"),
-          field<bool>(given, "starts_cluttered")};
+          field<bool>(given, "starts_cluttered"),
+          field<double>(given, "usual_slow")};
 }
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,

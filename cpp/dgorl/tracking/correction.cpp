@@ -18,7 +18,7 @@ constexpr double kFirstChanges = 0.5;
 constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much counts toward these rates.
 // Even without a robust kernel, this many standard deviations may be an outlier.
 constexpr double kAbsurd = 1e4;
-// Without a state of its own, a slow error counts as white noise that this many measurements share at most.
+// A lasting error without a state of its own counts as white noise that at most this many measurements share.
 constexpr double kLongestRun = 20.0;
 // The rotation of a formation can be linearized up to this standard deviation [rad].
 constexpr double kLinearRotation = 0.15;
@@ -199,6 +199,12 @@ class Correction {
   };
 
   bool is_parked() const { return parked_ == gap_; }
+
+  // Returns whether odometry carries the error across the link from one range to the next. The ranges then
+  // cannot average out their linearization error. A tag's unknown motion renews that error instead.
+  bool keeps_error_across() const {
+    return mixture_.members[z_.a.member].robot != kNoRobot || mixture_.members[z_.b.member].robot != kNoRobot;
+  }
 
   // Returns the variance of the white noise of a clear or a blocked measurement.
   double noise(const Hypothesis& h, bool is_blocked) const {
@@ -395,6 +401,7 @@ class Correction {
     const double freedom = statistics_.freedom;
     const double widening = (freedom + square(innovation) / variance) / (freedom + 1.0);
     variance += std::max(widening - 1.0, 0.0) * std::max(variance - parent.of_poses, b.noise);
+    if (keeps_error_across()) variance += (decay(h).run - 1.0) * parent.expected.bend;
     const double moved = parent.expected.row.dot(gain);
     link.test.absorb(
         moved * innovation / variance / parent.unit,
@@ -490,7 +497,12 @@ double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t
                     source.least_slow);
   };
   // The guess is uncertain by a factor, so one that proves far too large must not keep adding its whole size.
-  return estimate(std::min(source.slow, kGuessFactor * estimate(source.slow)));
+  const double guess = std::min(source.slow, kGuessFactor * estimate(source.slow));
+  // The poses absorb a part of a slow error, so samples that show less than the usual one are too small.
+  Learned raised = h.sources[number].slow;
+  raised.sum *= model.statistics.hidden_slow_factor;
+  return std::max(estimate(guess),
+                  std::min(raised.variance(guess, model.statistics.slow_error_samples), source.usual_slow));
 }
 
 Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {

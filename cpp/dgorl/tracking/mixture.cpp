@@ -279,6 +279,8 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
     kept_links.push_back(static_cast<int>(k));
   }
   for (int k = 0; k < size(); ++k) {
+    const bool is_probed = poses_there[k] >= 0 && !members[k].odometry_record.has_shown_turns;
+    members[k].turn_probe = is_probed ? keep(other.members[poses_there[k]].turn_probe) : kNoState;
     members[k].fix_sources = {};
     if (has_world && poses_there[k] >= 0) members[k].fix_sources = other.members[poses_there[k]].fix_sources;
     for (FixSource& source : members[k].fix_sources) {

@@ -25,6 +25,7 @@ struct OdometryRecord {
   bool is_slow = false;                  // whether its present speed may be creep
   double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
   int awaited = 0;                       // at how many more keyframes its links must agree; see restarts.hpp
+  bool has_shown_turns = false;          // whether its turn scale has ruled out the other classes
 };
 
 // What all hypotheses know about one source of a member's fixes.
@@ -49,6 +50,7 @@ struct TrackedMember {
   std::vector<OdometryClass> classes = {};  // A beacon has none.
   OdometryRecord odometry_record = {};
   std::array<FixSource, 2> fix_sources = {};  // without and with a heading
+  int turn_probe = kNoState;                  // see first_turn.hpp
 
   double fixed_at() const { return std::max(fix_sources[0].stamp, fix_sources[1].stamp); }
   // Returns whether a fix since a time [s] agrees with its pose.

@@ -14,6 +14,7 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
 // clang-format off
 #define DGORL_FILTER_STATISTICS(X) \
   X(slow_time_s) X(link_offset_time_s) X(offset_freedom) X(white_noise_samples) X(slow_error_samples) \
+  X(hidden_slow_factor) X(other_turn_scale_cost) \
   X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
   X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(parked_aging) \
   X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
@@ -71,6 +72,7 @@ struct SourceModel {
   double slow, least_slow;
   double link_offset;     // the variance of a link's drifting offset, beyond the offsets of its members
   bool starts_cluttered;  // whether an earlier track has found clutter
+  double usual_slow;      // the slow variance of typical sensors, if the poses can hide a part of it
 };
 
 struct TrackerModel {

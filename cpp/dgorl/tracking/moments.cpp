@@ -5,6 +5,7 @@
 
 #include "dgorl/motion/relative.hpp"
 #include "dgorl/tracking/clutter.hpp"
+#include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/observation.hpp"
 
 namespace dgorl {
@@ -101,6 +102,10 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
   const int offset = is_published ? find_shared_offset(mixture, component) : kNoParameter;
   const int offset_state = mixture.state_of(offset);
   Eigen::VectorXd with_offset(3 * count);
+  std::vector<int> probed;
+  for (int k = 0; k < mixture.size() && is_published; ++k)
+    if (mixture.members[k].turn_probe != kNoState) probed.push_back(k);
+  Matrix with_probes(3 * count, probed.size());
   std::vector<double> product(mixture.best().gaussian.size());
   for (const Hypothesis& h : mixture.hypotheses) {
     Poses poses{Eigen::VectorXd(3 * count), Matrix::Zero(3 * count, 3 * count)};
@@ -127,10 +132,15 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
     for (int i = 0; i < 3 * count; ++i) {
       h.gaussian.times(rows[i], product.data());
       if (offset_state != kNoState) with_offset[i] = product[offset_state];
+      for (std::size_t j = 0; j < probed.size(); ++j)
+        with_probes(i, j) = product[mixture.members[probed[j]].turn_probe];
       for (int j = 0; j <= i; ++j)
         poses.covariance(j, i) = poses.covariance(i, j) += rows[j].dot(product.data());
     }
     if (offset_state != kNoState) add_offset_tail(mixture, h, offset, with_offset, poses);
+    for (std::size_t j = 0; j < probed.size(); ++j)
+      poses.covariance += weigh_other_turn_scales(mixture, h, probed[j]) *
+                          with_probes.col(j).lazyProduct(with_probes.col(j).transpose());
     if (is_published) add_scale_ambiguity(mixture, h, poses);
     out.push_back(std::move(poses));
   }

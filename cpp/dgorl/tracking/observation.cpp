@@ -172,7 +172,8 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
     e.per_metre = scale;
     by_position = scale * apart / distance;
     e.row.add(gain, -scale * distance);
-    e.second_order = z.is_polar ? 0.0 : 2.0 * square(across_variance / (2.0 * distance));
+    e.bend = z.is_polar ? 0.0 : 2.0 * square(across_variance / (2.0 * distance));
+    e.second_order = e.bend;
   } else {
     // Both a logarithm and an angle bend by the variance of the positions over their squared distance.
     const double along_variance = std::max(along.dot(of_offset * along), 0.0);

@@ -66,6 +66,7 @@ struct Expectation {
   LinearForm row;
   double per_metre;     // the change of the value with the positions; negative if it falls with the distance
   double second_order;  // the variance of what the linearization leaves out
+  double bend = 0.0;    // the part of that variance which successive ranges share
 };
 
 // Gives the parameters that a measurement depends on their states.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dgorl/motion/relative.hpp"
+#include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/wheels.hpp"
 
 namespace dgorl {
@@ -114,6 +115,11 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   return back * noise * back.transpose() + step.sum.bridged;
 }
 
+// Returns the derivative of a step by an error that both turn scales of the wheels share.
+Vector3 by_turn_scales(const CalibratedMotion& step) {
+  return step.by_parameters.col(Calibration::kDriving) + step.by_parameters.col(Calibration::kInPlace);
+}
+
 void stop(CalibratedMotion& step, bool keeps_turn) {
   step.motion = in_stall(step.motion, keeps_turn);
   step.by_parameters.topRows(keeps_turn ? 2 : 3).setZero();
@@ -193,6 +199,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     for (int p = 0; p < Calibration::kLag; ++p)
       if (nominal.by_parameters.col(p).norm() > kLeastEffect)
         mixture.activate(mixture.members[k].odometry[p]);
+    if (by_turn_scales(nominal).norm() > kLeastEffect) begin_probe(mixture, k);
   }
   std::vector<Vector3> of_best;
   std::vector<CalibratedMotion> motions(n);
@@ -230,6 +237,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
         row.add(x + axis, 1.0).add(x + 2, axis < 2 ? across[axis] : 0.0);
         for (int p = 0; p < Calibration::kLag; ++p)
           row.add(mixture.state_of(mixture.members[k].odometry[p]), by(axis, p));
+        row.add(mixture.members[k].turn_probe, by_turn_scales(motions[k])[axis]);
       }
     }
     h.gaussian.transform(rows);

@@ -1,4 +1,5 @@
 // Starts a track, and lets new members join one. Both append poses to the state of every hypothesis.
+#include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/tracker.hpp"
 #include "dgorl/tracking/trials.hpp"
 
@@ -80,6 +81,7 @@ void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {
   for (const Recalled& each : estimates) {
     if (mixture.state_of(each.parameter) != kNoState) continue;
     const int state = mixture.activate(each.parameter);
+    recall_turn_scale(mixture, each.parameter, each.variance);
     std::vector<double> gain(mixture.best().gaussian.size());
     for (Hypothesis& h : mixture.hypotheses) {
       const double drift = h.prior_of(mixture.model->parameters[each.parameter]).drift;

@@ -7,6 +7,7 @@
 #include "dgorl/solver/covariance.hpp"
 #include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/fixes.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/restarts.hpp"
@@ -332,6 +333,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   count_jumps(track, expected, mean_poses(mixture));
   for (Tag& tag : track.tags) tag.conclude(to);
   confirm_restarted(mixture, time_of(keyframe));
+  conclude_probes(mixture);
   fade_statistics(mixture, to - time_of(keyframe));
   return update_suspects(track);
 }

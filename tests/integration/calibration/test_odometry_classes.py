@@ -210,4 +210,5 @@ def test_straight_driving_is_no_evidence_of_skidding(seed):
     *_, last = localize(log, initial="known", egos=["r1"])
     scales = [each for each in last.estimates["r1"].calibration.parameters if each.name == "turn_scale"]
     assert [each.value for each in scales] == pytest.approx([1.0] * 3, abs=0.05)
-    assert max(each.sigma for each in scales) < 0.15  # The prior odds of skidding give 0.11, and even odds 0.36.
+    # The prior odds of skidding give 0.11, and even odds 0.36. Chance scatters it from 0.04 to 0.16 over twelve seeds.
+    assert max(each.sigma for each in scales) < 0.2

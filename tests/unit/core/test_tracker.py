@@ -260,3 +260,34 @@ def test_a_large_team_finds_the_unknown_heading_of_a_parked_robot_that_drives_of
     tracker = _core.Tracker(model_of(), component, [NO_PARAMETERS] * len(names), poses.ravel(), covariance, 0.0)
     found, _ = tracker.run(component, 6.0).graph_state(component)
     assert se2.between(found[0], found[-1]) == pytest.approx(se2.between(poses[0], [*5 * velocity, heading]), abs=0.1)
+
+
+def test_successive_ranges_do_not_average_out_their_linearization_error():
+    """The middle robot of a column is uncertain across it. Forty independent errors would leave a fortieth."""
+    across = 0.16
+    odometry = [Odometry(name, 0.0, 2.0, 0.0, 0.0) for name in "abc"]
+    ranges = [Range("b", end, k / 10, 3.0, 1e-3) for k in range(1, 21) for end in "ac"]
+    component = component_of([*odometry, *ranges])
+    poses = np.array([0.0, 0.0, 0.0, 0.0, 3.0, 0.0, 0.0, 6.0, 0.0])
+    covariance = np.diag([0.0, 0.0, 0.0, across, 1.0, 0.0, 0.0, 0.0, 0.0])
+    roles = [NO_PARAMETERS._replace(robot=k) for k in range(3)]
+    run = _core.Tracker(model_of(), component, roles, poses, covariance, 0.0).run(component, 2.0)
+    along = np.array([0.0, -0.5, 0.0, 0.0, 1.0, 0.0, 0.0, -0.5, 0.0])
+    second_order = 2 * (across / (2 * 3.0)) ** 2
+    assert second_order / 8 < along @ run.graph_state(component)[1] @ along < second_order
+
+
+def slow_variance_found(usual, hidden_slow_factor):
+    """Return the slow variance that two driving robots assume after a minute of ranges that waver by 5 cm."""
+    odometry = [Odometry(name, t, t + 1.0, 0.05, 0.0) for t in np.arange(60.0) for name in "ab"]
+    ranges = [Range("a", "b", t, 3.0 + 0.1 * (t % 2.0 < 1.0), 0.01) for t in np.arange(0.25, 60.0, 0.25)]
+    component = component_of([*odometry, *ranges])
+    model = model_of(slow=(0.005, usual), hidden_slow_factor=hidden_slow_factor)
+    run = start_tracker(component, np.zeros((6, 6)), model).run(component, 59.0)
+    return Noise(*run.noise()[0]).slow
+
+
+def test_a_slow_error_is_assumed_to_be_partly_hidden_only_while_it_is_below_the_usual_one():
+    plain = slow_variance_found(1.0, 1.0)
+    assert slow_variance_found(1.0, 2.0) > 1.3 * plain
+    assert slow_variance_found(plain / 2, 2.0) == pytest.approx(plain, rel=0.01)

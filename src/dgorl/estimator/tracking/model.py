@@ -53,6 +53,7 @@ class CoreSource(NamedTuple):
     least_slow: float
     link_offset: float
     starts_cluttered: bool = False
+    usual_slow: float = 0.0
 
 
 class Role(NamedTuple):
@@ -262,7 +263,8 @@ def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int
     offset = team.statistics.link_offset_m**2 if has_offset else 0.0
     is_cluttered = has_offset and known is not None and known.clutter > 0.0
     noise = _guess_noise(team, kind, known)
-    return CoreSource(shift, gain, delay, is_paired, can_be_blocked, *noise, offset, is_cluttered)
+    usual_slow = team.statistics.slow_range_error_m**2 if kind.name == "range" else 0.0
+    return CoreSource(shift, gain, delay, is_paired, can_be_blocked, *noise, offset, is_cluttered, usual_slow)
 
 
 def _guess_noise(team: TeamPriors, kind: Kind, known: Noise | None) -> tuple[float, float, float, float]:

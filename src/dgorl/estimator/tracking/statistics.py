@@ -199,6 +199,11 @@ class FilterStatistics:
     slow_error_samples: float = 3.0  # chosen
     blocked_noise_samples: float = 10.0  # chosen
     """The first guess of each noise is worth this many measurements."""
+    hidden_slow_factor: float = 2.0  # measured
+    """What the ranges show of their slow variance is multiplied by this, up to the usual variance.
+
+    The poses absorb a part of that error. Of recorded errors of 0.07 m, the tracker finds about 0.05 m.
+    """
     noise_memory_s: float = 200.0  # chosen
     """The statistics of the noise fade within this time, because floors, loads and surroundings change."""
     level_memory_s: float = 10.0  # chosen
@@ -215,9 +220,12 @@ class FilterStatistics:
 
     clear_time_s: float = 42.0  # fitted
     """The first guess of the mean time for which a link stays clear. ``links/nlos.hpp`` has that of a blockage."""
-    excess_m: float = 0.9  # chosen
-    excess_sigma_m: float = 0.5  # chosen
-    """The mean and the standard deviation of a new excess."""
+    excess_m: float = 0.5  # measured
+    excess_sigma_m: float = 0.5  # measured
+    """The mean and the standard deviation of a new excess.
+
+    Behind one to three racks and in a furnished flat, excesses above ``least_excess_m`` have medians of 0.4 to 0.6 m.
+    """
     large_excess_share: float = 0.1  # chosen
     large_excess_m: float = 2.7  # chosen
     large_excess_sigma_m: float = 2.0  # chosen
@@ -244,6 +252,8 @@ class FilterStatistics:
     """The cost of a change to more noise if the user has supplied it."""
     odd_robot_cost: float = 5.8  # fitted
     """The cost of one robot's leaving the class of its team."""
+    other_turn_scale_cost: float = 3.1  # chosen
+    """That of one robot's skidding although its team does not, or the reverse. It is as likely as a skidding team."""
     team_change_cost: float = 7.0  # chosen
     """That of the whole team's change to another class."""
     failure_cost: float = 8.0  # chosen
