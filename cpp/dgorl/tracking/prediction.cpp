@@ -27,14 +27,13 @@ constexpr double kSideways = 0.02;
 // A raised level also applies to this noise [m, rad] after one meter, so that it can correct a configured
 // zero.
 constexpr double kLeastNoise = 0.01;
+// The same for a gyro [rad] after one second. Its noise does not grow with the speed.
+constexpr double kLeastGyroNoise = 0.001;
 
-// Gives the robots whose velocities differ only by noise the same move, which is their mean.
-//
-// Derivatives that are taken at noisy steps find information in the noise, and would pin down the rotation of
-// a formation. `moves` are in the common frame.
-std::vector<Vector2> denoise_moves(const Mixture& mixture, Hypothesis& h,
-                                   const std::vector<OdometryStep>& steps, const std::vector<Vector2>& moves,
-                                   const std::vector<Vector2>& recent) {
+// Gives the robots whose velocities differ only by noise the same number in `h.formations`. Their `recent`
+// moves are in the common frame.
+void find_formations(const Mixture& mixture, Hypothesis& h, const std::vector<OdometryStep>& steps,
+                     const std::vector<Vector2>& recent) {
   const int n = static_cast<int>(steps.size());
   std::vector<int>& group = h.formations;
   group.resize(n);
@@ -56,10 +55,45 @@ std::vector<Vector2> denoise_moves(const Mixture& mixture, Hypothesis& h,
         std::replace(group.begin(), group.begin() + a + 1, int{group[a]}, int{group[b]});
     }
   }
-  std::vector<Vector3> sums(n, Vector3::Zero());
-  for (int k = 0; k < n; ++k) sums[group[k]] += Vector3(moves[k].x(), moves[k].y(), 1.0);
+}
+
+// The motion of a formation in one step.
+struct FormationMotion {
+  Vector2 center = Vector2::Zero(), move = Vector2::Zero();
+  double turn = 0.0;                   // the mean of its members' significant turns [rad]
+  double moment = 0.0, inertia = 0.0;  // Their ratio is the rotation that best fits its members' moves.
+
+  // A column in a bend rotates as fast as its members turn. Other formations keep their direction in a turn.
+  // The moves only choose between these two, so their noise does not pass for a rotation.
+  double rotation() const { return std::abs(moment - inertia * turn) < std::abs(moment) ? turn : 0.0; }
+};
+
+// Returns the moves that the members would make if each formation were rigid.
+//
+// Derivatives that are taken at noisy steps find information in the noise, and would pin down the rotation of
+// a formation. `moves` are in the common frame, and have led to the present poses.
+std::vector<Vector2> denoise_moves(const Hypothesis& h, const std::vector<Vector2>& moves,
+                                   const std::vector<double>& turns) {
+  const int n = static_cast<int>(moves.size());
+  const auto halfway = [&](int k) { return Vector2(h.position(k) - 0.5 * moves[k]); };
+  std::vector<FormationMotion> motions(n);
+  for (int k = 0; k < n; ++k) {
+    FormationMotion& motion = motions[h.formations[k]];
+    const double size = h.formation_size(k);
+    motion.center += halfway(k) / size;
+    motion.move += moves[k] / size;
+    motion.turn += turns[k] / size;
+  }
+  const auto across = [&](int k) { return quarter_turn(halfway(k) - motions[h.formations[k]].center); };
+  for (int k = 0; k < n; ++k) {
+    motions[h.formations[k]].moment += across(k).dot(moves[k]);
+    motions[h.formations[k]].inertia += across(k).squaredNorm();
+  }
   std::vector<Vector2> out(n);
-  for (int k = 0; k < n; ++k) out[k] = sums[group[k]].head<2>() / sums[group[k]].z();
+  for (int k = 0; k < n; ++k) {
+    const FormationMotion& motion = motions[h.formations[k]];
+    out[k] = motion.move + motion.rotation() * across(k);
+  }
   return out;
 }
 
@@ -103,7 +137,9 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
     noise.diagonal().head<2>().array() += slip.array() + square(own.turning_noise) * std::abs(motion.z());
   }
   const Vector3 raised = (levels.array() - 1.0).max(0.0).matrix();
-  noise.diagonal() += square(kLeastNoise) * motion.head<2>().norm() * raised.cwiseAbs2();
+  Vector3 least = Vector3::Constant(square(kLeastNoise) * motion.head<2>().norm());
+  if (member.odometry_record.has_gyro) least.z() = square(kLeastGyroNoise) * step.sum.moving;
+  noise.diagonal() += least.cwiseProduct(raised.cwiseAbs2());
   if (const Wheels wheels = h.choices.wheels_of(number); wheels != Wheels::kRolling) {
     // Only wheels that spin shake a stalled robot.
     const double duration = wheels == Wheels::kStalled ? step.sum.moving : step.duration;
@@ -205,6 +241,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
   std::vector<CalibratedMotion> motions(n);
   std::vector<Pose> poses(n);
   std::vector<Vector2> moves(n), recent(n);
+  std::vector<double> significant_turns(n);
   std::vector<LinearForm> rows(3 * n);
   for (Hypothesis& h : mixture.hypotheses) {
     for (int k = 0; k < n; ++k) {
@@ -216,6 +253,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
         for (const int scale : Calibration::kTurnScales) motions[k].by_parameters.col(scale).setZero();
       if (mixture.stands(h, k))
         stop(motions[k], !h.choices.is_stalled(k) || mixture.members[k].odometry_record.senses_turn);
+      significant_turns[k] = turns ? motions[k].motion.z() : 0.0;
       poses[k] = h.pose(k);
       moves[k] = poses[k].rotate(motions[k].motion.head<2>());
       const Pose halfway(0.0, 0.0, poses[k].theta + 0.5 * motions[k].motion.z());
@@ -224,7 +262,8 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
       h.set_pose(k, poses[k].position() + moves[k], poses[k].theta + motions[k].motion.z());
       if (&h == &mixture.best()) of_best.push_back(motions[k].motion);
     }
-    const std::vector<Vector2> denoised = denoise_moves(mixture, h, steps, moves, recent);
+    find_formations(mixture, h, steps, recent);
+    const std::vector<Vector2> denoised = denoise_moves(h, moves, significant_turns);
     for (int k = 0, x = 0; k < n; ++k, x += 3) {
       auto& by = motions[k].by_parameters;
       const Vector2 across = quarter_turn(denoised[k]);

@@ -291,3 +291,30 @@ def test_a_slow_error_is_assumed_to_be_partly_hidden_only_while_it_is_below_the_
     plain = slow_variance_found(1.0, 1.0)
     assert slow_variance_found(1.0, 2.0) > 1.3 * plain
     assert slow_variance_found(plain / 2, 2.0) == pytest.approx(plain, rel=0.01)
+
+
+def bearing_sigma_after_a_bend(follows_road):
+    """Return the σ of the bearing between two robots, 6 m apart, whose common heading was uncertain by 0.1 rad.
+
+    Both turn by 0.6 rad on a radius of 200 m, so their velocities hardly differ.
+    """
+    radius = 200.0
+    speed = 4.0
+    seconds = 30.0
+    ahead = se2.exp(np.array([6.0, 0.0, 6.0 / radius if follows_road else 0.0]))
+    ranges = [Range("a", "b", t, float(np.hypot(*ahead[:2])), 0.05) for t in np.arange(0.25, seconds, 0.25)]
+    step = se2.exp(np.array([speed, 0.0, speed / radius])).tolist()
+    stated = (1e-4, 0.0, 0.0, 2e-3, 0.0, 1e-10)
+    odometry = [Displacement(name, t, t + 1.0, *step, stated) for t in np.arange(seconds) for name in "ab"]
+    component = component_of([*odometry, *ranges])
+    headings = np.array([0.0, 0.0, 0.1, 0.0, 0.0, 0.1])
+    poses = np.concatenate([np.zeros(3), ahead])
+    tracker = _core.Tracker(model_of(), component, [NO_PARAMETERS] * 2, poses, np.outer(headings, headings), 0.0)
+    found, covariance = relative_covariance(*tracker.run(component, seconds).graph_state(component), 0, [1])
+    across = se2.between(found[0] * (0, 0, 1), np.array([-found[0, 1], found[0, 0], 0.0]))[:2]
+    return (across @ covariance[:2, :2] @ across) ** 0.5 / (across @ across)
+
+
+def test_a_gentle_bend_shows_the_bearing_in_a_column_but_not_in_a_formation_that_keeps_its_direction():
+    assert bearing_sigma_after_a_bend(follows_road=False) > 0.1
+    assert bearing_sigma_after_a_bend(follows_road=True) < 0.07
