@@ -12,6 +12,19 @@ struct OtherScale {
   double log_odds, mean_square;
 };
 
+bool has_shown_class_scale(const TrackedMember& member, const Hypothesis& h) {
+  return member.odometry_record.has_shown_turns && !h.choices.is_odd(member.robot);
+}
+
+// Returns the log odds that a member lacks its team's turn scale. The other scales have some `probability`
+// for a whole team. Either this member is an exception, or those that have shown the team's scale are.
+double prior_log_odds(const Mixture& mixture, const Hypothesis& h, double probability) {
+  const auto has_shown = [&](const TrackedMember& member) { return has_shown_class_scale(member, h); };
+  const double shown = std::count_if(mixture.members.begin(), mixture.members.end(), has_shown);
+  const double cost = mixture.model->statistics.other_turn_scale_cost;
+  return std::max(-cost, std::log(probability / (1.0 - probability)) - std::max(shown, 1.0) * cost);
+}
+
 std::vector<OtherScale> find_other_scales(const Mixture& mixture, const Hypothesis& h, int member) {
   const int parameter = mixture.members[member].odometry[OdometryCalibration::kDriving];
   if (parameter == kNoParameter) return {};
@@ -36,8 +49,7 @@ std::vector<OtherScale> find_other_scales(const Mixture& mixture, const Hypothes
     found.push_back({std::log(probability) + evidence, square(mean) + after});
     total += probability;
   }
-  const double cost = mixture.model->statistics.other_turn_scale_cost;
-  for (OtherScale& each : found) each.log_odds -= std::log(total) + cost;
+  for (OtherScale& each : found) each.log_odds += prior_log_odds(mixture, h, total) - std::log(total);
   return found;
 }
 
@@ -69,8 +81,23 @@ void recall_turn_scale(Mixture& mixture, int parameter, double variance) {
       member.odometry_record.has_shown_turns |= member.odometry[scale] == parameter;
 }
 
+double cost_of_shown_turns(const Mixture& mixture, int team_class) {
+  const Hypothesis& best = mixture.best();
+  double cost = 0.0;
+  for (const TrackedMember& member : mixture.members) {
+    const int parameter = member.odometry[OdometryCalibration::kDriving];
+    if (parameter == kNoParameter || !has_shown_class_scale(member, best)) continue;
+    const ParameterModel& scale = mixture.model->parameters[parameter];
+    if (scale.priors[team_class].mean != best.prior_of(scale).mean)
+      cost += mixture.model->statistics.other_turn_scale_cost;
+  }
+  return cost;
+}
+
 double weigh_other_turn_scales(const Mixture& mixture, const Hypothesis& h, int member) {
-  const std::vector<OtherScale> others = find_other_scales(mixture, h, member);
+  std::vector<OtherScale> others = find_other_scales(mixture, h, member);
+  // Each scale is a mode, whose published odds are tempered.
+  for (OtherScale& each : others) each.log_odds *= mixture.model->statistics.tempering;
   double largest = 0.0;
   for (const OtherScale& each : others) largest = std::max(largest, each.log_odds);
   double total = std::exp(-largest), sum = 0.0;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "dgorl/tracking/first_turn.hpp"
+
 namespace dgorl {
 namespace {
 
@@ -172,12 +174,12 @@ void try_other_class(Mixture& mixture, int number) {
 
 void try_other_team_classes(Mixture& mixture) {
   const TrackerModel& model = *mixture.model;
-  const double cost = model.statistics.team_change_cost;
   Choices choices = mixture.best().choices;
   const int present = choices.team_class;
   for (int k = 1; k < static_cast<int>(model.class_probabilities.size()); ++k) {
     if (k == present || model.class_probabilities[k] == 0.0) continue;
     choices.team_class = k;
+    const double cost = model.statistics.team_change_cost + cost_of_shown_turns(mixture, k);
     if (Hypothesis* trial = begin_trial(mixture, choices, cost)) change_priors(mixture, *trial);
   }
 }

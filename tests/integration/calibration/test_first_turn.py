@@ -38,6 +38,37 @@ def heading_errors(turn_scale, **settings):
     return found
 
 
+def errors_in_turn(turn_scales):
+    """Return the heading error of each robot in σ after its first turn. They maneuver one after the other."""
+    names = [f"r{k}" for k in range(len(turn_scales))]
+    poses = {name: np.array([3.0 * k - 6.0, -2.0, 0.0]) for k, name in enumerate(names)}
+    poses |= {name: np.array(pose) for name, pose in list(PARKED.items())[::3]}
+    localizer = Localizer("p0", Configuration())
+    for prior in start_priors({name: Start(0.0, tuple(pose)) for name, pose in poses.items()}):
+        localizer.add(prior)
+    now = 0.0
+    found = []
+    for name, turn_scale in zip(names, turn_scales, strict=True):
+        for k, (v, omega) in enumerate([*TURN, *STRAIGHT, *TURN, *STRAIGHT], 1):
+            now += STEP_S
+            poses[name] = se2.compose(poses[name], se2.exp(STEP_S * np.array([v, 0.0, turn_scale * omega])))
+            localizer.add(Odometry(name, now - STEP_S, now, v, omega))
+            for other in sorted(poses.keys() - {name}):
+                localizer.add(Odometry(other, now - STEP_S, now, 0.0, 0.0))
+                localizer.add(Range(name, other, now, float(np.hypot(*(poses[other] - poses[name])[:2])), 0.05))
+            if k == len(TURN):
+                peer = localizer.update(now)[name]
+                found.append(abs(se2.wrap(peer.pose[2] - poses[name][2])) / peer.covariance[2, 2] ** 0.5)
+    return found
+
+
+@pytest.mark.parametrize("turn_scales", [(0.6, 1.0), (1.0, 1.0, 0.6, 1.0)])
+def test_one_robot_that_skids_does_not_make_the_next_one_confidently_wrong(turn_scales):
+    *earlier, last = errors_in_turn(turn_scales)
+    assert max(earlier) < 3
+    assert last < 2
+
+
 def test_a_robot_that_skids_is_not_confidently_wrong_in_its_turns():
     for error, sigma in heading_errors(0.6):
         assert error < 4 * sigma
