@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -65,15 +66,37 @@ def has_same_position(old: Component, new: Component, pair: tuple[SegmentKey, Se
     They are compared at the newest keyframes of ``old``. The view of a stationary robot does not count, because its
     heading is arbitrary.
     """
+    views = _compare_views(old, new, pair)
+    return any(view.is_same for view in views) and not any(view.contradicts for view in views)
+
+
+def has_other_position(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> bool:
+    """Return whether a robot of a pair has moved, and sees the other one elsewhere in the ``new`` solution."""
+    return any(view.contradicts for view in _compare_views(old, new, pair))
+
+
+class _View(NamedTuple):
+    """Whether one robot sees another at the same position in two solutions, and whether it has shown its heading."""
+
+    is_same: bool
+    has_moved: bool
+
+    @property
+    def contradicts(self) -> bool:
+        return self.has_moved and not self.is_same
+
+
+def _compare_views(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> list[_View]:
+    """Return the view of each robot of a pair, or none if ``new`` lacks the newest keyframes of ``old``."""
     ends = [(old.sequences[key], new.sequences[key]) for key in pair]
     if any(not present.first <= past.last <= present.last for past, present in ends):
-        return False
+        return []
     poses = np.array([(past.poses[-1], present.at(past.last)) for past, present in ends])
     seen = se2.between(poses, poses[::-1])[..., :2]
     accuracy = SEARCH.max_pair_sigma_ratio * max(float(np.hypot(*seen[0, 0])), SEARCH.min_ratio_distance_m)
     is_same = np.hypot(*(seen[:, 0] - seen[:, 1]).T) <= accuracy
-    has_moved = np.array([np.ptp(past.poses[:, :2], axis=0).max() > accuracy for past, _ in ends])
-    return bool(is_same.any() and is_same[has_moved].all())
+    has_moved = [bool(np.ptp(past.poses[:, :2], axis=0).max() > accuracy) for past, _ in ends]
+    return list(map(_View, is_same.tolist(), has_moved))
 
 
 def is_well_determined(optima: Optima, a: int, b: int) -> bool:

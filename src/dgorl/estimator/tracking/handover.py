@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 from dataclasses import replace
+from itertools import combinations
 from math import floor, inf, nextafter
 
 import numpy as np
@@ -18,6 +19,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.calibration.likelihood import find_evidence
 from dgorl.estimator.calibration.priors import expected_covariance, find_provenance
 from dgorl.estimator.calibration.scatter import measure_scatter
+from dgorl.estimator.expansion.agreement import has_other_position
 from dgorl.estimator.expansion.reunion import orient_parked
 from dgorl.estimator.graph.component import CoarsePose, Component, PoseSequence, Step, find_links, with_links
 from dgorl.estimator.graph.marginalization import relative_covariance
@@ -46,7 +48,7 @@ def hand_over(
     """Return the track of a component that was optimized with the measurements up to ``stamp`` seconds.
 
     It continues the largest of the tracks ``before`` that it covers. ``view`` leaves out the blocked ranges. Raises
-    Undetermined if the measurements leave a pose undetermined, or if the replay does not fit them.
+    Undetermined if the measurements leave a pose undetermined, or if the replay contradicts them or the graph.
     """
     step = Step.at(view, stamp)
     earlier = _continued(component, before)
@@ -78,7 +80,19 @@ def hand_over(
     track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
     if excess_of(track.misfit) > allowed:
         raise Undetermined("the innovations of the replay contradict the merged poses")
+    if _has_strayed(track, component, new):
+        raise Undetermined("the replay ends far from the merged poses")
     return track
+
+
+def _has_strayed(track: Track, component: Component, new: Set[int]) -> bool:
+    """Return whether a replay has ended with one of the ``new`` members far from the search's solution.
+
+    Both have used the same measurements. These then allow a curved set of poses, of which each has found only a part.
+    """
+    keys = component.segments
+    pairs = ((keys[a], keys[b]) for a, b in combinations(range(len(keys)), 2) if a in new or b in new)
+    return any(has_other_position(component, track.component, pair) for pair in pairs)
 
 
 def _spread_by_noise(step: Step, component: Component, window: Window, rows: Indices, new: Set[int]) -> Array:
