@@ -21,7 +21,7 @@ from dgorl.estimator.saved.state import SavedState
 from dgorl.io.text import as_dict
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds
-from dgorl.logs.convert.views import PeerSeries, views
+from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part
 from dgorl.measurements import ClockReading, Fix, known_at
@@ -61,7 +61,7 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     stops: dict[int, tuple[str, float]] | msgspec.UnsetType = msgspec.UNSET
 
 
-def write_mcap(log: Log, path: Path, estimates: Iterable[PeerSeries] = (), watch: Watch = iter) -> None:
+def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Watch = iter) -> None:
     """Write a log and its estimates to an MCAP file.
 
     Raises LogError for values that ROS cannot hold, MissingExtraError without ``rosbags``, and OSError.
@@ -118,7 +118,7 @@ def _check_times(log: Log) -> None:
         raise LogError(log.path, None, f"ROS counts seconds from 0 to 2^31, but this log spans {span}; shift its times")
 
 
-def _messages(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -> Iterator[TimedMessage]:
+def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> Iterator[TimedMessage]:
     """Yield all ROS messages of the MCAP file in time order, beginning with the description of the log."""
     merged = merge(_measurements(log, make), *views(log, make, estimates), key=lambda message: message.at)
     first = next(merged, None)

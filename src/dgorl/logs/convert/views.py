@@ -1,7 +1,7 @@
 """Standard ROS messages for viewers: dead-reckoned trajectories, ground truth and estimates.
 
-The frames follow REP 105: ``ROBOT/odom``, ``ROBOT/base_link``, and ``world`` if there is ground truth. An estimate is a
-pose in ``EGO/base_link``, the body frame of the robot that made it.
+The frames follow REP 105: ``ROBOT/odom``, ``ROBOT/base_link``, and ``world`` if there is ground truth or a world pose.
+A peer's estimate is a pose in ``EGO/base_link``, the body frame of the robot that made it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from dgorl.logs.convert.chains import chains
 from dgorl.logs.convert.messages import MessageFactory, TimedMessage, nanoseconds
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD
-from dgorl.se2 import Array
+from dgorl.se2 import Array, compose, inverse
 
 ROS = np.ix_((0, 1, 5), (0, 1, 5))
 """The rows and columns of x, y and yaw in a 6 × 6 ROS covariance."""
@@ -44,23 +44,40 @@ class PeerSeries:
     reason: Sequence[str]
 
 
-def views(log: Log, make: MessageFactory, estimates: Iterable[PeerSeries]) -> list[Iterator[TimedMessage]]:
+@dataclass(frozen=True, eq=False)
+class WorldSeries:
+    """The poses (T, 3) that ``robot`` had in the world frame at the times ``t`` (T,), with their covariances."""
+
+    robot: str
+    t: Array
+    pose: Array
+    covariance: Array
+
+
+Series = PeerSeries | WorldSeries
+
+
+def views(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> list[Iterator[TimedMessage]]:
     """Return the ROS messages that viewers draw: odometry, ground truth and estimates.
 
     Each returned iterator is in time order. Trajectories are downsampled to 20 Hz.
     """
-    found = []
+    series = list(estimates)
+    seen = [each for each in series if isinstance(each, PeerSeries)]
+    in_world = {each.robot: each for each in series if isinstance(each, WorldSeries)}
+    found = [_world_poses(make, each) for each in in_world.values()]
     for robot, chain in chains(log).items():
         start = log.starts.get(robot)
         known = len(log.truth.get(robot, ())) > 0
         poses = chain.dead_reckon((0.0, 0.0, 0.0))
         found.append(_odometry(make, robot, chain.stamps, poses, publishes_tf=not known))
+        if not known and robot in in_world:
+            found.append(_corrections(make, in_world[robot], chain.stamps, poses))
         if known and start is not None:
             at = nanoseconds(chain.stamps[0])
             place = _transform(make, at, WORLD, f"{robot}/odom", start.pose)
             found.append(iter([TimedMessage(at, "/tf_static", _tf(make, place))]))
     found += [_truth(make, robot, rows) for robot, rows in log.truth.items() if len(rows)]
-    seen = list(estimates)
     found += [_estimates(make, one) for one in seen]
     found += [_statuses(make, [one for one in seen if one.ego == ego]) for ego in dict.fromkeys(o.ego for o in seen)]
     return found
@@ -111,12 +128,35 @@ def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
     for k, stamp in enumerate(one.t.tolist()):
         if LEVELS.get(one.status[k]) != 0 or not np.isfinite(one.pose[k]).all():
             continue
-        at, pose, spread = nanoseconds(stamp), one.pose[k].tolist(), np.zeros((6, 6))
-        spread[ROS] = one.covariance[k]
-        placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, pose), spread.reshape(-1))
-        message = make("geometry_msgs/msg/PoseWithCovarianceStamped", make.header(at, frame), placed)
+        at = nanoseconds(stamp)
+        pose = one.pose[k].tolist()
+        message = _uncertain_pose(make, at, frame, pose, one.covariance[k])
         yield TimedMessage(at, f"/dgorl/{one.ego}/{one.peer}/pose", message)
         yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, frame, f"{one.ego}/sees/{one.peer}", pose)))
+
+
+def _world_poses(make: MessageFactory, one: WorldSeries) -> Iterator[TimedMessage]:
+    """Yield a robot's own poses in the world frame."""
+    for stamp, pose, covariance in zip(one.t.tolist(), one.pose.tolist(), one.covariance, strict=True):
+        at = nanoseconds(stamp)
+        yield TimedMessage(at, f"/dgorl/{one.robot}/team_pose", _uncertain_pose(make, at, WORLD, pose, covariance))
+
+
+def _corrections(make: MessageFactory, one: WorldSeries, stamps: Array, dead_reckoned: Array) -> Iterator[TimedMessage]:
+    """Yield the transforms from the world to a robot's odometry frame, which put its body at its world poses."""
+    x, y, theta = dead_reckoned.T
+    T_odom_body = np.column_stack([np.interp(one.t, stamps, each) for each in (x, y, np.unwrap(theta))])
+    T_world_odom = compose(one.pose, inverse(T_odom_body))
+    for stamp, pose in zip(one.t.tolist(), T_world_odom.tolist(), strict=True):
+        at = nanoseconds(stamp)
+        yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, WORLD, f"{one.robot}/odom", pose)))
+
+
+def _uncertain_pose(make: MessageFactory, at: int, frame: str, pose: Sequence[float], covariance: Array) -> Any:
+    spread = np.zeros((6, 6))
+    spread[ROS] = covariance
+    placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, pose), spread.reshape(-1))
+    return make("geometry_msgs/msg/PoseWithCovarianceStamped", make.header(at, frame), placed)
 
 
 def _statuses(make: MessageFactory, seen: Sequence[PeerSeries]) -> Iterator[TimedMessage]:

@@ -18,7 +18,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.convert.messages import nanoseconds
-from dgorl.logs.convert.views import PeerSeries
+from dgorl.logs.convert.views import PeerSeries, WorldSeries
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import ClockReading, Odometry, Range, RelativePose, known_at
@@ -144,3 +144,18 @@ def test_a_newer_format_version_is_refused(tmp_path: Path, monkeypatch: pytest.M
     write_mcap(Log(Path("made"), ("r1", "r2"), (STEP,)), tmp_path / "log.mcap")
     with pytest.raises(LogError, match=r"format version 98.*upgrade DGORL"):
         formats.read(tmp_path / "log.mcap")
+
+
+def test_world_poses_are_exported_and_place_the_odometry_frame(tmp_path: Path) -> None:
+    """The robot has driven 2 m, and then stands at (10, 5) and faces along y."""
+    log = Log(tmp_path, ("r1",), (Odometry("r1", 0.0, 1.0, 1.0, 0.0), Odometry("r1", 1.0, 2.0, 1.0, 0.0)))
+    own = WorldSeries("r1", np.array([2.0]), np.array([[10.0, 5.0, np.pi / 2]]), np.diag([1.0, 2.0, 3.0])[None])
+    write_mcap(log, tmp_path / "log.mcap", [own])
+    with (tmp_path / "log.mcap").open("rb") as file:
+        reader = make_reader(file, decoder_factories=[DecoderFactory()])
+        (pose,) = (each.decoded_message for each in reader.iter_decoded_messages(["/dgorl/r1/team_pose"]))
+        transforms = [each.decoded_message.transforms[0] for each in reader.iter_decoded_messages(["/tf"])]
+    assert (pose.header.frame_id, pose.pose.pose.position.x, pose.pose.covariance[35]) == ("world", 10.0, 3.0)
+    (correction,) = (each for each in transforms if each.header.frame_id == "world")
+    assert correction.child_frame_id == "r1/odom"
+    assert (correction.transform.translation.x, correction.transform.translation.y) == pytest.approx((10.0, 3.0))
