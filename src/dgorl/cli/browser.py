@@ -21,6 +21,7 @@ from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
 from dgorl.plotting.page.contents import site_pose
 from dgorl.plotting.page.server import served
+from dgorl.plotting.page.site_map import SiteMap
 from dgorl.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
@@ -37,9 +38,9 @@ def announce(url: str, stream: IO[str]) -> None:
         webbrowser.open(url)
 
 
-def browse(watcher: Watcher, robot: str | None, host: str, port: int) -> None:
+def browse(watcher: Watcher, robot: str | None, host: str, port: int, site_map: SiteMap | None = None) -> None:
     """Serve the live view of a team until interrupted. The page initially shows the estimates of ``robot``."""
-    with served(host, port) as page:
+    with served(host, port, site_map) as page:
         announce(page.url + (f"#ego={robot}" if robot else ""), sys.stdout)
         while True:
             for _ in watcher.listen(REFRESH_PERIOD_S):
@@ -87,9 +88,10 @@ def serve_replay(
     robots: tuple[str, ...],
     host: str,
     anchors: Mapping[str, Sequence[float]] | None = None,
+    site_map: SiteMap | None = None,
 ) -> Iterator[Iterator[Tick]]:
     """Yield an iterator over the updates that also shows them in a browser. A slow browser never delays it."""
-    with served(host) as page:
+    with served(host, site_map=site_map) as page:
         announce(page.url, sys.stderr)
 
         def show_and_yield() -> Iterator[Tick]:
@@ -129,8 +131,10 @@ def serve_replay(
 
 
 @contextmanager
-def monitor_process(team: Path, host: str) -> Iterator[None]:
+def monitor_process(team: Path, host: str, site_map: Path | None = None) -> Iterator[None]:
     """Run ``dgorl monitor --browser`` for a fleet in a separate process, so that it cannot block the agents' input."""
     command = [sys.executable, "-m", "dgorl", "monitor", "--team", str(team), "--browser", "--host", host]
+    if site_map is not None:
+        command += ["--site-map", str(site_map.absolute())]
     with supervised_process(command, stdin=subprocess.DEVNULL, stdout=sys.stderr):
         yield

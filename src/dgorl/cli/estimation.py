@@ -14,6 +14,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, select
 from dgorl.logs.truth import read_truth_of
+from dgorl.plotting.page.site_map import SiteMap, read_site_map
 from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:
@@ -72,6 +73,8 @@ class EstimationOptions:
     host: Annotated[str, arg(metavar="ADDRESS")] = LOOPBACK
     """Address on which --live listens. The default allows only this machine. Other machines also need the token in the
     printed address."""
+    site_map: File = None
+    """Nav2's YAML file of an occupancy map, which the report and --live draw under the robots in the world frame."""
     no_report: bool = False
     """Skip the figures and report.html."""
     json: bool = False
@@ -88,6 +91,10 @@ class EstimationOptions:
         if self.neighbourhood is not None:
             changes["neighbourhood"] = _parse_neighborhood(self.neighbourhood)
         return changes
+
+    def read_site_map(self) -> SiteMap | None:
+        """Return the picture of the site, if one was given. Raises DgorlError if it cannot be read."""
+        return None if self.site_map is None else read_site_map(self.site_map)
 
     def apply_to(self, log: Log) -> Log:
         """Return the log with only the selected measurements and with the selected ground truth."""

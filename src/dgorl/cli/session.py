@@ -50,6 +50,7 @@ from dgorl.measurements import Fix
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import Losses
 from dgorl.plotting.page.html import write_report
+from dgorl.plotting.page.site_map import SiteMap
 from dgorl.replay import Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
@@ -91,6 +92,7 @@ class Session:
     """Whether a poor result is a reason to check the log. The simulated log of the demo has no mistakes."""
     span: TimeSpan | None = None
     """The part of the log for which results are wanted, or None for all of it."""
+    site_map: SiteMap | None = None
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -215,11 +217,16 @@ def draw_figures(records: Records, configuration: Configuration, folder: Path, e
 
 
 def write_html_report(
-    records: Records, summary: Mapping[str, Any], folder: Path, errors: Console, losses: Losses = ()
+    records: Records,
+    summary: Mapping[str, Any],
+    folder: Path,
+    errors: Console,
+    losses: Losses = (),
+    site_map: SiteMap | None = None,
 ) -> None:
     """Write report.html into the folder. Without Bokeh, print how to install it."""
     try:
-        write_report(records, summary, folder / REPORT, losses)
+        write_report(records, summary, folder / REPORT, losses, site_map)
     except MissingExtraError as error:
         print_line(errors, str(error))
 
@@ -280,7 +287,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             if session.with_report:
                 figures = draw_figures(records, configuration, folder, errors)
                 shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
-                write_html_report(records, shown_summary, folder, errors)
+                write_html_report(records, shown_summary, folder, errors, site_map=session.site_map)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 
@@ -317,7 +324,8 @@ def _with_live_view(ticks: Replay, session: Session) -> AbstractContextManager[I
     from dgorl.cli.browser import serve_replay  # It needs Bokeh, which is optional.
 
     anchors = {name: at for name, at in session.configuration().beacons.items() if at is not None}
-    return serve_replay(ticks, session.log.path.name, session.log.robots or session.log.tags, session.live, anchors)
+    robots = session.log.robots or session.log.tags
+    return serve_replay(ticks, session.log.path.name, robots, session.live, anchors, session.site_map)
 
 
 def _with_progress(ticks: Iterable[Tick], count: int, errors: Console) -> Iterator[Tick]:

@@ -56,6 +56,8 @@ SIMULATION_MEASUREMENTS = Limit(20_000_000, "simulated measurements")
 """The limit on a scenario's measurements, estimated as steps x (robots + links x sensors x antenna pairs)."""
 TERRAIN_CELLS = Limit(16_000_000, "terrain grid cells")
 """The limit on the cells of an elevation map, whether simulated or read from a file."""
+MAP_CELLS = Limit(100_000_000, "cells of an occupancy map")
+"""The limit on the image of a site map. That is 500 m by 500 m at a resolution of 5 cm."""
 
 LINE_BYTES = Limit(1_048_576, "bytes in one line")
 """The limit on the length of one line in a text file or a JSON stream."""

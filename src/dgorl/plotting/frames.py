@@ -48,6 +48,7 @@ class TeamView:
     is_body_frame: bool = False
     unknown_headings: frozenset[str] = frozenset()
     tags: frozenset[str] = frozenset()
+    is_world_frame: bool = False
 
 
 def team_view(records: Records, ego: str, longest: float | None = None) -> TeamView:
@@ -69,9 +70,10 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
     }
     world = records.pairs.get((ego, WORLD))
     labels, is_body_frame = ("x [m]", "y [m]"), False
+    knows_world = world is not None and bool(np.isfinite(world.pose).any())
     if ego == WORLD:
         ego_pose, note, known = np.zeros((len(t), 3)), "world frame", dict[str, Array]()
-    elif world is not None and np.isfinite(world.pose).any():
+    elif world is not None and knows_world:
         ego_pose = inverse(world.pose[recent])
         note, known = f"world frame, as estimated by {ego}", {ego: ego_pose}
     elif np.isfinite(truth_at(records.truth, ego, t)).any():
@@ -91,7 +93,20 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
     )
     start, tags = float(stamps[0]), frozenset(peer for peer, record in peers.items() if record.as_tag[-1])
     return TeamView(
-        ego, t, ego_pose, estimates, located, candidates, truth, note, labels, start, is_body_frame, unknown, tags
+        ego,
+        t,
+        ego_pose,
+        estimates,
+        located,
+        candidates,
+        truth,
+        note,
+        labels,
+        start,
+        is_body_frame,
+        unknown,
+        tags,
+        is_world_frame=ego == WORLD or knows_world,
     )
 
 

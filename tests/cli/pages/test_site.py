@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from dataclasses import replace
 from math import pi
@@ -17,10 +18,12 @@ from dgorl.estimate import Status
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
 from dgorl.plotting.page.server import served
+from dgorl.plotting.page.site_map import read_site_map
 from dgorl.plotting.page.snapshot import RobotView, snapshot
 from tests.cli.pages.browser import opened
 from tests.cli.pages.test_live import peer_at
 from tests.support.commandline import Dgorl
+from tests.unit.plotting.test_site_map import ROOM, write_map
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
@@ -33,12 +36,27 @@ def test_the_report_shows_the_site_and_the_lost_robot(browser: Browser, dgorl: D
     log = simulate(replace(SCENARIO, fixes=("lost", "docks")))
     write_folder(log, tmp_path / "log")
     wrong = re.compile(r"fixes of r1 contradicted .* from t = 6\d\.\d to 9\d\.\d s")
-    assert wrong.search(" ".join(dgorl("run", tmp_path / "log", "-o", tmp_path / "out").stdout.split()))
+    site_map = write_map(tmp_path, ROOM, origin=[-1.0, -2.0, 0.0], resolution=4.0)
+    result = dgorl("run", tmp_path / "log", "-o", tmp_path / "out", "--site-map", site_map)
+    assert wrong.search(" ".join(result.stdout.split()))
     assert any(wrong.search(finding.what) for finding in check_incidents(log, log.settings()))
     with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
         page.wait_for_selector("body[data-ready=yes]")
         assert wrong.search(page.locator("#warnings").inner_text())
         rows = {row.split()[0]: row.split()[1:3] for row in page.locator("#site tr").all_inner_texts()[1:]}
+        assert page.evaluate("() => report.map.picture.visible")
+        assert page.evaluate("() => report.map.siteCorners()[0]") == [-1.0, -2.0, 0.0]
+        labels = page.evaluate("() => report.worldChart.labels.source.data.label")
+        assert "of the time with a world pose" in page.locator("#figures").inner_text()
+        page.get_by_role("button", name="r2", exact=True).first.click()
+        assert page.locator("#peers").is_visible()
+        assert not page.locator("#site").is_visible()
+        page.locator("#site-choice").click()
+        assert "view=site" in page.url
+    updates = json.loads((tmp_path / "out/summary.json").read_text())["ticks"]
+    poses = (tmp_path / "out/team_frame.csv").read_text()
+    shares = {label.split(":")[0]: float(label.split()[1]) for label in labels}
+    assert shares == pytest.approx({name: 100 * poses.count(f",{name},world,") / updates for name in log.robots}, abs=1)
     assert rows.keys() == log.truth.keys()
     for name in log.robots:
         assert list(map(float, rows[name])) == pytest.approx(log.truth[name][-1, 1:3], abs=1.0)
@@ -63,4 +81,17 @@ def test_the_live_page_places_tags_through_a_robot(browser: Browser) -> None:
         tab.wait_for_selector("#site td")
         rows = [row.split()[:3] for row in tab.locator("#site tr").all_inner_texts()[1:]]
         assert rows == [["<b>tag", "10.00", "7.00"], ["r1", "10.00", "5.00"], ["r2", "–", "–"]]
-        assert tab.evaluate("() => live.site.map.incidents.source.data.text") == ["fix fault"]
+        assert tab.evaluate("() => live.map.incidents.source.data.text") == ["fix fault"]
+
+
+@pytest.mark.long
+def test_the_live_page_draws_the_site_map_only_in_the_world_frame(browser: Browser, tmp_path: Path) -> None:
+    site_map = read_site_map(write_map(tmp_path, ROOM))
+    with served(site_map=site_map) as page, opened(browser, page.url, offline=False) as tab:
+        page.show(snapshot("site", ["r1"], {"r1": RobotView({"r2": peer_at(2.0, 0.0, Status.TRACKED)})}, ""))
+        tab.wait_for_selector("#peers li")
+        assert not tab.evaluate("() => live.map.picture.visible")
+        page.show(snapshot("site", ["r1"], {"r1": RobotView({}, world_pose=(1.0, 1.0, 0.0, 0.1))}, ""))
+        tab.wait_for_selector("#site td")
+        assert tab.evaluate("() => live.map.picture.visible")
+        assert tab.locator("#map-title").inner_text() == "Site"

@@ -45,6 +45,7 @@ from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.logs.log import Log, attribute_to_robot
 from dgorl.measurements import Range, Rssi, known_at
+from dgorl.plotting.page.site_map import SiteMap
 from dgorl.replay import known_starts
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
@@ -55,6 +56,7 @@ Reports = Mapping[str, Sequence[Report]]
 def main(options: Options) -> None:
     """Run the team, write its estimates, and print the summary and the consistency checks."""
     check_output(check_outside_logs(options.out, options.log), RESULTS)
+    site_map = options.read_site_map()
     fleet = fleet_of(options)
     robots = fleet.log.robots
     planned = planned_files(robots, fleet.log.members, with_report=not options.no_report) + fleet_files(robots)
@@ -76,7 +78,7 @@ def main(options: Options) -> None:
             reports = results.reports_of(fleet)
             checks = results.check(fleet, reports)
         with show_activity("writing results", errors):
-            summary = _write_results(options, fleet, reports, checks, errors)
+            summary = _write_results(options, fleet, reports, checks, errors, site_map)
     except KeyboardInterrupt:  # After any other failure the folder stays, because the agents' logs explain it.
         shutil.rmtree(fleet.folder, ignore_errors=True)
         if is_new_folder:
@@ -175,11 +177,11 @@ def _start_live_view(fleet: Fleet, options: Options, stack: ExitStack) -> None:
     if options.live:
         from dgorl.cli.browser import monitor_process  # It needs Bokeh, which is optional.
 
-        stack.enter_context(monitor_process(fleet.folder / "team.yaml", options.host))
+        stack.enter_context(monitor_process(fleet.folder / "team.yaml", options.host, options.site_map))
 
 
 def _write_results(
-    options: Options, fleet: Fleet, reports: Reports, checks: results.Checks, errors: Console
+    options: Options, fleet: Fleet, reports: Reports, checks: results.Checks, errors: Console, site_map: SiteMap | None
 ) -> dict[str, Any]:
     """Write the result folder, including the agents' files, and return the summary."""
     records = results.records_of(fleet, reports)
@@ -195,7 +197,7 @@ def _write_results(
                 draw_figures(
                     dataclasses.replace(aligned, calibrations=records.calibrations), fleet.configuration, folder, errors
                 )
-            write_html_report(records, summary, folder, errors, results.losses_of(fleet, reports))
+            write_html_report(records, summary, folder, errors, results.losses_of(fleet, reports), site_map)
         _copy_agent_files(fleet.folder, folder / "live")
     return summary
 

@@ -17,13 +17,14 @@ from typing import Annotated, Any
 from rich.live import Live
 from tyro.conf import arg
 
-from dgorl.cli.parsing import LOOPBACK, OutFile
+from dgorl.cli.parsing import LOOPBACK, File, OutFile
 from dgorl.cli.terminal import terminal
 from dgorl.cli.watch_table import WIDTH, tables
 from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
 from dgorl.io.text import json_line, nearest
 from dgorl.live.team_file import TeamFile
+from dgorl.plotting.page.site_map import read_site_map
 
 
 @dataclass(frozen=True)
@@ -50,6 +51,8 @@ class Options:
     """Address on which --browser listens. Other machines also need the token in the printed address."""
     port: int = 0
     """Port for --browser. With 0, any free port is used."""
+    site_map: File = None
+    """Nav2's YAML file of an occupancy map, which --browser draws under the robots in the world frame."""
     name: Annotated[str, arg(metavar="NAME")] = "monitor"
     """Name that replaces {robot} in the TLS paths of the team file."""
     json: bool = False
@@ -70,11 +73,14 @@ def main(options: Options) -> None:
         raise ConfigurationError("command line: --browser cannot be combined with --viewer, --once or --json")
     if not 0 <= options.port < 2**16:
         raise ConfigurationError(f"command line: --port must be from 0 to 65535, got {options.port}")
+    if options.site_map is not None and not options.browser:
+        raise ConfigurationError("command line: --site-map needs --browser, which draws it; add --browser")
+    site_map = None if options.site_map is None else read_site_map(options.site_map)
     with closing(Watcher(team, options.name)) as watcher:
         if options.browser:
             from dgorl.cli.browser import browse  # Bokeh is optional.
 
-            browse(watcher, options.robot, options.host, options.port)
+            browse(watcher, options.robot, options.host, options.port, site_map)
         elif options.viewer:
             from dgorl.cli.viewer import view  # Matplotlib is optional.
 

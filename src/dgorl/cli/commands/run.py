@@ -75,6 +75,7 @@ def main(options: Options) -> None:
         remedy = "cut the log with `dgorl convert --from TIME --until TIME`, and smooth the result"
         raise ConfigurationError(f"command line: --smooth uses the whole log; {remedy}")
     changes = options.settings() | ({} if method.solver is None else {"solver": method.solver})
+    site_map = options.read_site_map()
     log = read(
         paths if options.more_logs else options.log, options.map, options.msgs, options.landmarks, options.config
     )
@@ -91,5 +92,6 @@ def main(options: Options) -> None:
         paths=paths,
         is_smoothed=options.smooth,
         span=find_span(log, options.since, options.until),
+        site_map=site_map,
     )
     run_session(session, as_json=options.json)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from math import inf, isfinite
 from typing import Any
 
@@ -22,6 +22,7 @@ from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.plotting.frames import team_view
+from dgorl.plotting.page.site_map import SiteMap
 from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
 from dgorl.plotting.sensors import panel_labels, parameter_series
 from dgorl.plotting.style import OUTLIER_SIGMA, ROBOTS, STATUSES, colors_of, has_heading, on_dark
@@ -42,7 +43,9 @@ Rows = NDArray[np.int64]
 """For each time in the report, an index into one robot's updates, or -1 if there is no matching update."""
 
 
-def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) -> dict[str, Any]:
+def contents(
+    records: Records, summary: Mapping[str, Any], losses: Losses = (), site_map: SiteMap | None = None
+) -> dict[str, Any]:
     """Return everything that the report shows, ready for JSON. ``summary`` is the content of summary.json.
 
     Times are in seconds since the first update. Live robots update at different times, so each robot's latest estimate
@@ -76,6 +79,8 @@ def contents(records: Records, summary: Mapping[str, Any], losses: Losses = ()) 
         "t": column(t - start),
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
+        "site_map": site_map and asdict(site_map),
+        "world_shares": _find_world_shares(records, stamps, is_expected="no_world_pose" in summary),
         "trajectories": {
             method: {robot: _columns(_take(positions, common_rows)) for robot, positions in each.items()}
             for method, each in records.trajectories.items()
@@ -105,12 +110,23 @@ def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
         *describe_suspicions(summary.get("faulty", {}), beacons),
         *describe_late_ranges(summary.get("calibration", ())),
         *((each["what"], each["advice"]) for each in summary.get("diagnosis", ())),
+        *((each["what"], each["advice"]) for each in summary.get("no_world_pose", ())),
     ]
     return [
         *(f"Fault: {fault['what']}. To fix it, {fault['advice']}." for fault in summary.get("faults", ())),
         *(f"Warning: {'; '.join(filter(None, clauses))}." for clauses in found),
         *(f"Warning: {what}." for what in summary.get("wrong_settings", ())),
     ]
+
+
+def _find_world_shares(records: Records, stamps: Mapping[str, Array], *, is_expected: bool) -> dict[str, float]:
+    """Return the share of its updates in which each robot had a world pose, or nothing for a team without a world."""
+    shares = {}
+    for ego in records.egos:
+        if ego != WORLD:
+            count = sum(pose.frame == WORLD for pose in records.team_poses.get(ego, {}).values())
+            shares[ego] = count / max(len(stamps[ego]), 1)
+    return shares if is_expected or any(shares.values()) else {}
 
 
 def _latest_rows(stamps: Array, t: Array, silence_s: float) -> Rows:
@@ -195,6 +211,7 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
     return {
         "note": view.note,
         "is_body_frame": view.is_body_frame,
+        "is_world_frame": view.is_world_frame,
         "pose": _columns(_take(view.ego_pose, rows)),
         "world_pose": _columns(_take(in_world, rows)) if np.isfinite(in_world).any() else None,
     }

@@ -14,12 +14,15 @@ from typing import Any
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.evaluation.records import Records
 from dgorl.plotting.page.contents import Losses, contents
+from dgorl.plotting.page.site_map import SiteMap
 
 ASSETS = Path(__file__).parent / "assets"
 BOKEH = "bokeh.min.js", "bokeh-api.min.js"
 
 
-def write_report(records: Records, summary: Mapping[str, Any], path: Path, losses: Losses = ()) -> Path | None:
+def write_report(
+    records: Records, summary: Mapping[str, Any], path: Path, losses: Losses = (), site_map: SiteMap | None = None
+) -> Path | None:
     """Write the report to ``path`` and return that path, or return None if the run has no updates.
 
     Raises MissingExtraError if Bokeh is not installed.
@@ -28,7 +31,8 @@ def write_report(records: Records, summary: Mapping[str, Any], path: Path, losse
     if not records.egos or not len(records.stamps):
         return None
     page = inline_assets("report.html", {name: (scripts / name).read_text(encoding="utf-8") for name in BOKEH})
-    data = json.dumps(contents(records, summary, losses), ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    shown = contents(records, summary, losses, site_map)
+    data = json.dumps(shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
     packed = b64encode(zlib.compress(data.encode(), 6)).decode()  # Base64 cannot contain a closing script tag.
     path.write_text(page.replace("{{data}}", packed), encoding="utf-8")
     return path

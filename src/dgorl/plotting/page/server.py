@@ -11,11 +11,13 @@ import socket
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
+from dataclasses import asdict
 from threading import Thread
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.plotting.page.html import inline_assets
+from dgorl.plotting.page.site_map import SiteMap
 
 if TYPE_CHECKING:
     from bokeh.document import Document
@@ -35,8 +37,9 @@ WILDCARD_HOSTS = "0.0.0.0", "::", ""
 class LivePage:
     """A live page at ``url``. Only requests that carry the token in this URL are answered."""
 
-    def __init__(self) -> None:
+    def __init__(self, site_map: SiteMap | None = None) -> None:
         self.url = ""
+        self._site_map = json.dumps(site_map and asdict(site_map))
         self._token = secrets.token_urlsafe(16)
         self._number, self._text = 0, ""
         self.watched = 0
@@ -85,6 +88,7 @@ class LivePage:
         document.add_root(feed)
         document.title = "DGORL live"
         document.template = Environment(autoescape=False).from_string(inline_assets("live.html"))
+        document.template_variables["site_map"] = self._site_map
         seen = [self._number]
 
         def poll() -> None:
@@ -101,7 +105,7 @@ class LivePage:
 
 
 @contextmanager
-def served(host: str = LOOPBACK, port: int = 0) -> Iterator[LivePage]:
+def served(host: str = LOOPBACK, port: int = 0, site_map: SiteMap | None = None) -> Iterator[LivePage]:
     """Serve a live page for the duration of the ``with`` block. Port 0 selects any free port.
 
     Raises MissingExtraError if Bokeh is not installed, and DgorlError if the address cannot be used.
@@ -112,7 +116,7 @@ def served(host: str = LOOPBACK, port: int = 0) -> Iterator[LivePage]:
         raise MissingExtraError(f"the live page needs Bokeh: {pip_install('bokeh')}") from error
     for name in ("bokeh", "tornado"):  # Keep request logs out of the terminal.
         logging.getLogger(name).setLevel(logging.CRITICAL)
-    page, started = LivePage(), Future[Callable[[], None]]()
+    page, started = LivePage(site_map), Future[Callable[[], None]]()
     thread = Thread(target=lambda: asyncio.run(page.serve(host, port, started)), daemon=True, name="live page")
     thread.start()
     end = started.result()

@@ -30,13 +30,14 @@ class Trails {
 }
 
 class LivePage {
+  prefersSite = !new URLSearchParams(location.hash.slice(1)).has("ego"); // The site is shown as soon as it is known.
   trails = new Map(); // Trails are kept for every ego, so that they survive a change of viewpoint.
 
   receive(snapshot) {
     this.snapshot = snapshot;
     this.receivedAt = performance.now();
     if (!this.map) {
-      this.map = new TeamMap($("map"), snapshot.colors, (name) => this.select(name));
+      this.map = new TeamMap($("map"), snapshot.colors, (name) => this.select(name), JSON.parse($("site-map").textContent));
       this.list = new PeerList($("peers"), snapshot.colors, snapshot.statuses, (name) => this.select(name));
       onThemeChange(() => this.draw());
     }
@@ -44,16 +45,24 @@ class LivePage {
       if (this.trails.get(ego)?.isBodyFrame !== view.is_body_frame) this.trails.set(ego, new Trails(view.is_body_frame));
       this.trails.get(ego).extend(ego, view);
     }
+    if (Object.values(snapshot.egos).some((each) => each.world_pose || each.anchors)) this.site ??= new SiteView(this.map);
     const egos = Object.keys(snapshot.egos);
     if (egos.includes(this.ego)) this.draw();
     else this.select(new URLSearchParams(location.hash.slice(1)).get("ego") ?? egos[0], false);
   }
 
-  select(name, updateUrl = true) {
+  selectSite() {
+    this.prefersSite = true;
+    history.replaceState(null, "", `${location.pathname}${location.search}`);
+    this.draw();
+  }
+
+  select(name, isChosen = true) {
     const egos = Object.keys(this.snapshot.egos);
     this.ego = egos.includes(name) ? name : this.ego ?? egos[0];
     this.bounds = null;
-    if (updateUrl && this.ego) history.replaceState(null, "", `#ego=${encodeURIComponent(this.ego)}`);
+    if (isChosen) this.prefersSite = false;
+    if (isChosen && this.ego) history.replaceState(null, "", `#ego=${encodeURIComponent(this.ego)}`);
     this.draw();
   }
 
@@ -65,27 +74,41 @@ class LivePage {
     for (const span of document.querySelectorAll(".ego")) span.textContent = ego ?? "…";
     showWarnings(snapshot.warnings);
     if (!view) return;
+    const showsSite = this.prefersSite && Boolean(this.site);
+    const links = showsSite ? [] : Object.entries(view.losses).map(([from, fraction]) => ({ from, to: ego, state: lossState(fraction) }));
+    this.describe(view, showsSite, links.length > 0);
+    $("map").classList.remove("late");
+    $("site-section").classList.remove("late");
+    if (showsSite) this.site.draw(snapshot.egos, { incidents: snapshot.incidents, beacons: view.anchors });
+    else this.drawTeam(view, links);
+    this.showDetails(snapshot.egos);
+  }
+
+  /** Show the viewpoints and the legend. Rebuilding the buttons for every snapshot would swallow clicks. */
+  describe(view, showsSite, hasLinks) {
+    const { snapshot, ego } = this;
     const names = Object.keys(snapshot.egos);
-    const links = Object.entries(view.losses).map(([from, fraction]) => ({ from, to: ego, state: lossState(fraction) }));
     const hasTags = Object.values(view.peers).some((peer) => peer.is_tag);
-    // Rebuilding the buttons for every snapshot would swallow clicks.
-    const layout = JSON.stringify([names, ego, darkMode.matches, view.is_body_frame, links.length > 0, hasTags]);
-    if (this.layout !== layout) {
-      this.layout = layout;
-      showChoices($("egos"), names, ego, (name) => this.select(name), snapshot.colors);
-      this.map.describe($("map-legend"), { ego, isBodyFrame: view.is_body_frame, hasTags, hasBeacons: Boolean(view.anchors), linkStates: links.length ? LOSS_STATES : [] });
-    }
+    const isBodyFrame = !showsSite && view.is_body_frame;
+    const layout = JSON.stringify([names, ego, darkMode.matches, isBodyFrame, hasLinks, hasTags, showsSite, Boolean(this.site)]);
+    if (this.layout === layout) return;
+    this.layout = layout;
+    showViewpoints(names, showsSite ? null : ego, snapshot.colors, (name) => this.select(name), this.site && (() => this.selectSite()));
+    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame: !isBodyFrame, hasTags, hasBeacons: Boolean(view.anchors), linkStates: hasLinks ? LOSS_STATES : [] });
+    if (showsSite) this.site.fit();
+  }
+
+  drawTeam(view, links) {
+    const { snapshot, ego } = this;
     $("frame").textContent = view.is_body_frame ? `body frame of ${ego}` : "world frame";
     $("clock").textContent = view.silence;
-    $("map").classList.remove("late");
     // The agent of a tag reports in the world frame, where it is one of the peers.
-    this.map.draw({ ego: view.anchors ? "world" : ego, late: view.silence !== "", pose: view.pose, peers: view.peers, beacons: view.anchors, incidents: snapshot.incidents, links, trails: this.trails.get(ego).lines() });
+    this.map.draw({
+      ego: view.anchors ? "world" : ego, late: view.silence !== "", pose: view.pose, isWorldFrame: !view.is_body_frame,
+      peers: view.peers, beacons: view.anchors, incidents: snapshot.incidents, links, trails: this.trails.get(ego).lines(),
+    });
     this.list.draw(view.peers);
     this.fit(view);
-    this.showDetails(snapshot.egos);
-    if (Object.values(snapshot.egos).some((each) => each.world_pose || each.anchors)) this.site ??= new SiteView(snapshot.colors);
-    $("site-section").classList.remove("late");
-    this.site?.draw(snapshot.egos, { incidents: snapshot.incidents, beacons: view.anchors });
   }
 
   /** Keep all robots in view. To avoid jitter, zoom only when a robot leaves the map or the team fills less than half of it. */

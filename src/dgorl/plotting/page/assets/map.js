@@ -9,6 +9,7 @@
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
 //   beacons    name -> position in the map frame, for those that are not peers
+//   isWorldFrame  true if the map frame is the world frame, in which the site map is drawn
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
 //   incidents  a list of {robot, label} for the current stalls and faults
 // A candidate is {probability, pose, ellipse, has_heading}. An ellipse is [major semi-axis, minor semi-axis, direction].
@@ -39,8 +40,9 @@ const linkLegend = (states) =>
 
 class TeamMap {
   /** `colors` maps each robot to [light, dark]. `onSelect` receives the name of a robot that is clicked. */
-  constructor(holder, colors, onSelect) {
+  constructor(holder, colors, onSelect, siteMap) {
     this.colors = colors;
+    this.siteMap = siteMap;
     this.extent = null;
     const { Plotting, Range1d } = Bokeh;
     const figure = (this.figure = Plotting.figure({
@@ -57,6 +59,11 @@ class TeamMap {
     this.labels = new Table("x", "y", "text", "color", "halo");
     this.incidents = new Table("x", "y", "text", "color");
     const stroke = { line_color: field("color"), line_alpha: field("alpha") };
+    if (siteMap) {
+      const { url, x, y, width, height, angle } = siteMap;
+      const center = compose([x, y, angle], [width / 2, height / 2, 0]); // Bokeh rotates an image about its center.
+      this.picture = figure.image_url({ url: [url], x: [center[0]], y: [center[1]], w: [width], h: [height], angle, anchor: "center" });
+    }
     figure.quad(field("left"), field("right"), field("bottom"), field("top"), {
       source: this.obstacles.source, fill_color: field("color"), fill_alpha: 0.6, line_color: field("color"),
     });
@@ -97,7 +104,7 @@ class TeamMap {
   }
 
   /** Label the axes and fill the legend. `isBodyFrame` is true if the map moves with the ego. */
-  describe(legend, { ego, isBodyFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates }) {
+  describe(legend, { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates }) {
     this.figure.xaxes[0].axis_label = isBodyFrame ? `forward of ${ego} [m]` : "x [m]";
     this.figure.yaxes[0].axis_label = isBodyFrame ? `left of ${ego} [m]` : "y [m]";
     const color = cssColor("soft");
@@ -111,8 +118,16 @@ class TeamMap {
       { symbol: "trail", color, label: isBodyFrame ? `recent path relative to ${ego}` : "recent path" },
       ...(hasTruth ? [{ symbol: "wide", color: cssColor("truth"), label: "ground truth" }] : []),
       ...(hasObstacles ? [{ symbol: "swatch", color: cssColor("line"), label: "rack, unknown to the robots" }] : []),
+      ...(isWorldFrame && this.siteMap ? [{ symbol: "swatch", color: "#808890", label: "occupied on the site map" }] : []),
       ...linkLegend(linkStates),
     ]);
+  }
+
+  /** Return the corners [x, y] of the site map, or none if there is no such map. */
+  siteCorners() {
+    if (!this.siteMap) return [];
+    const { x, y, angle, width, height } = this.siteMap;
+    return [[0, 0], [width, 0], [0, height], [width, height]].map((corner) => compose([x, y, angle], [...corner, 0]));
   }
 
   /** Zoom so that all points [x, y] are visible, with equal scales on both axes. */
@@ -175,6 +190,7 @@ class TeamMap {
     positions.set(scene.ego, scene.pose);
     if (scene.ego !== "world") addRobot(scene.ego, scene.pose, { filled: true, hasHeading: true, size: 17, alpha: scene.late ? 0.35 : 1 });
 
+    if (this.picture) this.picture.visible = Boolean(scene.isWorldFrame);
     this.obstacles.setRows((scene.obstacles ?? []).map(([left, bottom, right, top]) => ({ left, bottom, right, top, color: cssColor("line") })));
     this.trails.setRows(scene.trails.map(({ name, xs, ys, isTruth }) =>
       isTruth ? { xs, ys, color: truthColor, alpha: 0.55, width: 4 } : { xs, ys, color: themed(this.colors[name]), alpha: 0.7, width: 1.8 }));

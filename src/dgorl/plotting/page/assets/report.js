@@ -6,6 +6,7 @@ const PLAYBACK_SECONDS = 40; // Playback starts at the lowest speed at which it 
 const MAX_TAG_LINKS = 40; // The chart has room for this many. links.csv lists all.
 const CHECKPOINT_LIFETIME_S = 10; // The links of a checkpoint stay on the map for at most this long.
 const MAX_LABELED_LINES = 8;
+const UNUSED_SITE_MAP = "Warning: the site map is not drawn, because no robot has a pose in the world frame; that needs fixes or surveyed anchors.";
 const GRAPH_TERMS = {
   rpmg: "RPMG (relative position measurement graph): one edge for each pair of robots that measured each other.",
   erpmg: "ERPMG (estimated RPMG): the edges of the RPMG on which at least one robot has moved. Only these help to locate a robot from ranges.",
@@ -38,7 +39,12 @@ class Report {
     const speed = PLAYBACK_SPEEDS.findIndex((each, k) => this.end / each <= PLAYBACK_SECONDS || k === PLAYBACK_SPEEDS.length - 1);
     // `index` is the position of the displayed update in data.t.
     Object.assign(this, { ego: this.egos[0], peer: null, parameter: this.parameters[0], index: data.t.length - 1, speed, animation: null });
-    this.map = new TeamMap($("map"), data.colors, (name) => this.egos.includes(name) && this.select(name, this.peer));
+    this.map = new TeamMap($("map"), data.colors, (name) => this.egos.includes(name) && this.select(name, this.peer), data.site_map);
+    this.worldPaths = Object.entries(data.views).filter(([, view]) => view.world_pose).map(([name, view]) => [name, view.world_pose]);
+    if (this.worldPaths.length || this.egos.includes("world")) {
+      this.site = new SiteView(this.map);
+      this.site.include(this.worldPaths.flatMap(([, columns]) => data.t.map((_, k) => rowAt(columns, k))));
+    }
     this.list = new PeerList($("peers"), data.colors, data.statuses, (name) => this.select(this.ego, name));
     this.showSummary();
     this.connectControls();
@@ -51,6 +57,9 @@ class Report {
     const charts = (this.charts = new TimeCharts(this.end, (t) => this.seek(this.indexAt(t)), this.data.zones.length ? (t) => this.dateAt(t).split(" ")[1] : null));
     const peerCount = Math.max(...this.egos.map((ego) => Object.keys(pairs[ego]).length), 1);
     await nextPaint();
+    const worldRows = Object.keys(this.data.world_shares).length;
+    if (worldRows) this.worldChart = new StateChart(charts, $("world-poses"), worldRows);
+    this.drawWorldPoses();
     this.statusChart = new StateChart(charts, $("statuses"), peerCount + this.incidentRows().length);
     this.drawStatuses();
     await nextPaint();
@@ -90,8 +99,10 @@ class Report {
     const team = summary.robots?.length === 0 ? "tags among beacons"
       : [counted(robots.length - this.tags.size, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
     $("about").textContent = [team, this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
-    showFigures(summary);
-    showWarnings(this.data.warnings);
+    showFigures(summary, this.data.world_shares);
+    const hidesMap = this.data.site_map && !Object.values(this.data.views).some((view) => view.is_world_frame || view.world_pose);
+    showWarnings([...this.data.warnings, ...(hidesMap ? [UNUSED_SITE_MAP] : [])]);
+    $("world-section").hidden = !Object.keys(this.data.world_shares).length;
     showTrajectories(this.data.trajectories, this.data.colors);
     onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));
     showClaims(summary.claims);
@@ -127,11 +138,12 @@ class Report {
     this.readUrl();
   }
 
-  /** Show the pair and the time that the URL names, as in #ego=r1&peer=r2&t=81.5. */
+  /** Show the pair and the time that the URL names, as in #ego=r1&peer=r2&t=81.5. With view=site, the map shows the site. */
   readUrl() {
     const query = new URLSearchParams(location.hash.slice(1));
     const [ego, peer, t] = ["ego", "peer", "t"].map((name) => query.get(name));
     if (this.egos.includes(ego)) this.ego = ego;
+    this.showsSite = Boolean(this.site) && (query.get("view") === "site" || (ego === null && this.worldPaths.length > 0));
     this.peer = this.validPeer(peer);
     if (t !== null && Number.isFinite(Number(t))) this.index = this.indexAt(Number(t));
     this.drawViewpoint();
@@ -140,6 +152,7 @@ class Report {
   /** Put the current pair and time in the URL, so that the view can be shared. */
   writeUrl() {
     const query = new URLSearchParams({ ego: this.ego, ...(this.peer ? { peer: this.peer } : {}), t: this.data.t[this.index] });
+    if (this.showsSite) query.set("view", "site");
     history.replaceState(null, "", `#${query}`);
   }
 
@@ -157,7 +170,8 @@ class Report {
     return after > 0 && t - this.data.t[after - 1] < this.data.t[after] - t ? after - 1 : after;
   }
 
-  select(ego, peer) {
+  select(ego, peer, { showsSite = false } = {}) {
+    this.showsSite = showsSite;
     this.ego = ego;
     this.peer = this.validPeer(peer);
     this.drawViewpoint();
@@ -201,19 +215,23 @@ class Report {
     const { data, ego, peer } = this;
     for (const span of document.querySelectorAll(".ego")) span.textContent = ego;
     for (const span of document.querySelectorAll(".selected-pair")) span.textContent = peer ? `${ego} → ${peer}` : ego;
-    showChoices($("egos"), this.egos, ego, (name) => this.select(name, peer), data.colors);
+    const onSite = this.site && (() => this.select(ego, peer, { showsSite: true }));
+    showViewpoints(this.egos, this.showsSite ? null : ego, data.colors, (name) => this.select(name, peer), onSite);
     showPairs(data.summary, data.robots, [ego, peer], (a, b) => this.select(a, b));
-    const isBodyFrame = data.views[ego].is_body_frame;
+    const isBodyFrame = !this.showsSite && data.views[ego].is_body_frame;
+    const isWorldFrame = this.showsSite || data.views[ego].is_world_frame;
     const hasTruth = Object.keys(data.truth).length > 0 && !isBodyFrame;
     this.obstacles = isBodyFrame ? [] : data.summary.obstacles ?? [];
     const hasObstacles = this.obstacles.length > 0;
     // A robot has its beacons as peers, and the world has only tags.
-    this.beacons = Object.fromEntries(Object.entries(ego === "world" ? data.summary.configuration?.beacons ?? {} : {}).filter(([, position]) => position));
+    this.beacons = Object.fromEntries(Object.entries(this.showsSite || ego === "world" ? data.summary.configuration?.beacons ?? {} : {}).filter(([, position]) => position));
     const [hasTags, hasBeacons] = [Object.values(data.pairs[ego]).some(({ as_tag }) => as_tag.includes("1")), Object.keys(this.beacons).length > 0];
     const linkStates = [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])];
-    this.map.describe($("map-legend"), { ego, isBodyFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates });
+    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates });
     this.showsCandidates = null; // The next instant zooms the map again.
+    if (this.showsSite) this.site.fit();
     this.drawInstant();
+    this.drawWorldPoses();
     this.drawStatuses();
     this.drawLinks();
     this.drawErrors();
@@ -245,6 +263,15 @@ class Report {
       rows.get(label).bars.push({ left, right, color });
     }
     return [...rows.values()];
+  }
+
+  drawWorldPoses() {
+    const { t, colors, views, world_shares } = this.data;
+    this.worldChart?.draw(Object.entries(world_shares).map(([robot, share]) => {
+      const color = themed(colors[robot]);
+      const hasPose = (views[robot].world_pose?.[0] ?? []).map((x) => x != null);
+      return { label: `${robot}: ${percent(share)}`, color, bars: runs(t, hasPose).filter(({ value }) => value).map((run) => ({ ...run, color })) };
+    }));
   }
 
   drawStatuses() {
@@ -411,26 +438,20 @@ class Report {
     }));
   }
 
-  /** Draw the site, if any robot has ever had a pose in the world frame. */
-  drawSite(incidents) {
+  /** Draw the site. `scene` holds the fields that every viewpoint has. */
+  drawSite(scene) {
     const { data, index } = this;
-    const paths = Object.entries(data.views).filter(([, view]) => view.world_pose).map(([name, view]) => [name, view.world_pose]);
-    if (!paths.length && !this.egos.includes("world")) return;
-    if (!this.site) {
-      this.site = new SiteView(data.colors);
-      this.site.include(paths.flatMap(([, columns]) => data.t.map((_, k) => rowAt(columns, k))));
-    }
     const first = this.indexAt(data.t[index] - TRAIL_SECONDS);
     const recent = (values) => values.slice(first, index + 1).map((value) => value ?? NaN);
-    const trails = paths.map(([name, [xs, ys]]) => ({ name, xs: recent(xs), ys: recent(ys) }));
+    const trailsOf = (paths, isTruth) => paths.map(([name, [xs, ys]]) => ({ name, xs: recent(xs), ys: recent(ys), isTruth }));
+    const trails = [...trailsOf(Object.entries(data.truth), true), ...trailsOf(this.worldPaths, false)];
     const views = this.egos.map((ego) => [ego, { world_pose: rowAt(data.views[ego].world_pose ?? [], index), peers: this.peersOf(ego) }]);
-    this.site.draw(Object.fromEntries(views), { incidents, trails, beacons: this.beacons, obstacles: data.summary.obstacles });
+    this.site.draw(Object.fromEntries(views), { ...scene, trails });
   }
 
-  /** Redraw everything that depends on the displayed time. */
-  drawInstant() {
+  /** Draw the team as the ego estimates it. */
+  drawTeam(scene) {
     const { data, ego, index } = this;
-    const t = data.t[index];
     const view = data.views[ego];
     const peers = this.peersOf(ego);
     const showsCandidates = Object.values(peers).some(({ candidates }) => candidates.length > 0);
@@ -438,14 +459,26 @@ class Report {
       this.showsCandidates = showsCandidates;
       this.fitMap();
     }
-    const [pose, hasPose] = [this.egoPoseAt(index), view.pose[0][index] != null];
-    const showsTruth = !view.is_body_frame && hasPose;
-    const truth = showsTruth ? Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])) : {};
+    const hasPose = view.pose[0][index] != null;
+    const truth = !view.is_body_frame && hasPose ? scene.truth : {};
     $("frame").textContent = hasPose ? view.note : `The pose of ${ego} in this frame is unknown at this time.`;
-    const incidents = data.incidents.filter(({ left, right }) => left <= t && t <= right);
-    this.map.draw({ ego, incidents, pose, peers, truth, beacons: this.beacons, obstacles: this.obstacles, trails: this.trails(), links: [...this.linksAt(t), ...this.tagLinksAt(t)] });
+    this.map.draw({ ...scene, ego, pose: this.egoPoseAt(index), isWorldFrame: view.is_world_frame && hasPose, peers, truth, trails: this.trails() });
     this.list.draw(peers, this.peer);
-    this.drawSite(incidents);
+  }
+
+  /** Redraw everything that depends on the displayed time. */
+  drawInstant() {
+    const { data, index } = this;
+    const t = data.t[index];
+    const scene = {
+      incidents: data.incidents.filter(({ left, right }) => left <= t && t <= right),
+      truth: Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])),
+      links: [...this.linksAt(t), ...this.tagLinksAt(t)],
+      beacons: this.beacons,
+      obstacles: this.obstacles,
+    };
+    if (this.showsSite) this.drawSite(scene);
+    else this.drawTeam(scene);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
     $("now").textContent = this.dateAt(t).slice("YYYY-MM-DD ".length) || `${t.toFixed(1)} s`;

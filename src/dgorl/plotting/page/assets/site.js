@@ -27,14 +27,33 @@ function siteMembers(views) {
   return new Map([...members].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })));
 }
 
+/**
+ * Offer the robots as viewpoints, and the site too if `onSite` is given. `ego` is null while the site is shown.
+ * The list beside the map follows the choice.
+ */
+function showViewpoints(egos, ego, colors, onEgo, onSite) {
+  const showsSite = ego === null;
+  showChoices($("egos"), egos, ego, onEgo, colors);
+  if (onSite) $("egos").prepend(element("button", { type: "button", id: "site-choice", "aria-pressed": showsSite, onclick: onSite }, "Site"));
+  $("map-title").textContent = showsSite ? "Site" : `Team as estimated by ${ego}`;
+  $("site-section").hidden = !showsSite;
+  $("peers-section").hidden = showsSite;
+}
+
+/** Draws the site on the page's map. */
 class SiteView {
-  constructor(colors) {
-    $("site-section").hidden = false;
-    this.map = new TeamMap($("site-map"), colors, () => {});
+  constructor(map) {
+    this.map = map;
     this.bounds = [[Infinity, Infinity], [-Infinity, -Infinity]];
+    this.include(map.siteCorners());
   }
 
-  /** Zoom out as far as is needed to show these positions too. */
+  /** Zoom to the whole site. */
+  fit() {
+    if (Number.isFinite(this.bounds[0][0])) this.map.fit(this.bounds);
+  }
+
+  /** Extend the site to these positions, and return whether it has grown. */
   include(points) {
     const [low, high] = this.bounds;
     const outside = points.filter(hasPosition).filter(([x, y]) => x < low[0] || y < low[1] || x > high[0] || y > high[1]);
@@ -44,14 +63,15 @@ class SiteView {
         high[axis] = Math.max(high[axis], point[axis] + 1);
       }
     }
-    if (outside.length) this.map.fit(this.bounds);
+    return outside.length > 0;
   }
 
   /** `scene` holds further fields of the map's scene, such as its incidents. */
   draw(views, scene) {
     const members = siteMembers(views);
-    this.include([...members.values()].map(({ pose }) => pose));
-    this.map.draw({ ego: "world", pose: [0, 0, 0], peers: Object.fromEntries(members), trails: [], links: [], ...scene });
+    if (this.include([...members.values()].map(({ pose }) => pose))) this.fit();
+    $("frame").textContent = "world frame";
+    this.map.draw({ ego: "world", isWorldFrame: true, pose: [0, 0, 0], peers: Object.fromEntries(members), trails: [], links: [], ...scene });
     const cells = ({ pose, has_heading, ellipse, source }) => {
       const heading = has_heading ? (Math.atan2(Math.sin(pose[2]), Math.cos(pose[2])) * 180) / Math.PI : null;
       return [fixed(pose?.[0], 2), fixed(pose?.[1], 2), fixed(heading, 0, "°"), fixed(ellipse?.[0], 2), source ?? "–"];

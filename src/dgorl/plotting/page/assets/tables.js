@@ -2,14 +2,22 @@
 
 const percent = (share) => (share == null ? "–" : `${(100 * share).toFixed(share > 0.995 && share < 1 ? 1 : 0)} %`);
 
-/** Show the team's headline figures, except those that are unknown. */
-function showFigures(summary) {
+/** Return the lowest and the highest of some shares, as in "33 to 100 %". */
+function percentRange(shares) {
+  if (!shares.length) return "–";
+  const [lowest, highest] = [Math.min(...shares), Math.max(...shares)].map(percent);
+  return lowest === highest ? lowest : `${lowest.replace(" %", "")} to ${highest}`;
+}
+
+/** Show the team's headline figures, except those that are unknown. `worldShares` has one for each robot. */
+function showFigures(summary, worldShares) {
   const { team } = summary;
   const cpuTimes = Object.values(summary.egos).map((ego) => ego.tick_ms.median).filter((value) => value != null);
   const figures = [
     [fixed(team.position_rmse_m, 2, " m"), "position RMSE"],
     [fixed(team.heading_rmse_deg, 1, "°"), "heading RMSE"],
-    [percent(team.tracked_fraction), "of updates located"],
+    [percent(team.tracked_fraction), "of peers located"],
+    [percentRange(Object.values(worldShares)), "of the time with a world pose"],
     [percent(team.coverage_95), "in 95 % ellipse"],
     [cpuTimes.length ? fixed(cpuTimes.reduce((a, b) => a + b) / cpuTimes.length, 1, " ms") : "–", "CPU per update"],
   ];
