@@ -10,7 +10,7 @@ option(DGORL_SANITIZE "Build the core with AddressSanitizer and UBSan" OFF)
 option(CMAKE_UNITY_BUILD "Compile many sources at once, which instantiates their templates only once" ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
-# A compiler needs up to 1.2 GB, so a small computer cannot run one on each core.
+# A compiler needs up to 1.4 GB, so a small computer cannot run one on each core.
 cmake_host_system_information(RESULT memory_mb QUERY TOTAL_PHYSICAL_MEMORY)
 math(EXPR compilers "(${memory_mb} + 600) / 1500")
 if(compilers LESS 1)
@@ -20,7 +20,7 @@ set(CMAKE_JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
 
 # SKBUILD_SABI_COMPONENT is set when a stable-ABI wheel is requested (wheel.py-api), and is empty otherwise.
-find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
+find_package(Python 3.10 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
 find_package(nanobind CONFIG REQUIRED)
 
 # Eigen comes from the Python package cmeel-eigen, which installs it under <prefix>/cmeel.prefix. In pip's

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
-from enum import StrEnum
 from functools import partial
 from math import inf, isfinite
 from types import MappingProxyType
@@ -13,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from dgorl.polar import Polar, check_against_ranges, to_polar
+from dgorl.runtime.backports import StrEnum
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array

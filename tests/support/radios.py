@@ -7,9 +7,11 @@ import select
 import shlex
 import threading
 import tty
-from typing import Self
+from typing import TypeVar
 
 LEC_LINE = b"DIST,3,AN0,1151,5.00,8.00,2.25,6.44,AN1,0CA8,0.00,8.00,2.25,6.50,AN2,111C,5.00,0.00,2.25,3.24\r\n"
+
+Device = TypeVar("Device", bound="SerialDevice")
 
 
 class SerialDevice:
@@ -23,7 +25,7 @@ class SerialDevice:
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run)
 
-    def __enter__(self) -> Self:
+    def __enter__(self: Device) -> Device:
         self._thread.start()
         return self
 

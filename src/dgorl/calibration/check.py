@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from enum import StrEnum
 from itertools import islice
 from math import ceil
 from typing import Any
@@ -14,6 +13,7 @@ from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.logs.log import Log
 from dgorl.replay import replay
+from dgorl.runtime.backports import StrEnum
 
 LONGEST_REPLAY_S = 600.0
 """Only this much of a log is replayed. Settings matter most at first, before the online calibration has converged."""

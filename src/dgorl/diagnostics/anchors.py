@@ -273,8 +273,8 @@ def _describe(rivals: Sequence[_Repair], rounds: Rounds) -> Finding:
         if np.median(best.fit.costs[_rounds_of(rounds, best.anchors)]) > _CLEAN_COST:
             what = f"the ranges do not fit the positions of the anchors, and least that of {best.anchors[0]}"
             return problem(AREA, what, "no single mistake explains all of that, so measure every anchor again")
-        x, y = best.fit.place.tolist()
-        advice = f"measure its position again; the ranges put it at [{x:z.1f}, {y:z.1f}]"
+        x, y = (round(value, 1) + 0.0 for value in best.fit.place.tolist())  # Adding zero turns -0.0 into 0.0.
+        advice = f"measure its position again; the ranges put it at [{x:.1f}, {y:.1f}]"
         if len(rounds.names) < 4:
             return problem(AREA, what, f"{advice}, or at its mirror image beyond the other two")
         return Finding(AREA, Level.PROBLEM, what, advice, best.settings)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
 from typing import Any
 
+from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.faults import SensorFault
 
 

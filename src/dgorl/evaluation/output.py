@@ -135,9 +135,9 @@ def csv_lines(record: PairRecord, heights: bool = False) -> Iterator[str]:
     optional = [] if record.data is None else ["data"], [HEIGHT_HEADER] if heights else []
     yield ",".join([HEADER, *optional[0], TANGENT_HEADER, *optional[1], CONTROL_HEADER, STALL_HEADER])
     count = len(record.t)
-    tangent = None if record.tangent is None else record.tangent[:, *_UPPER]
+    tangent = None if record.tangent is None else record.tangent[:, _UPPER[0], _UPPER[1]]
     columns: list[Iterable[str]] = [
-        _rows(np.column_stack([record.t, record.pose, record.covariance[:, *_UPPER]]), missing=""),
+        _rows(np.column_stack([record.t, record.pose, record.covariance[:, _UPPER[0], _UPPER[1]]]), missing=""),
         map(str, record.status),
         _rows(np.column_stack([record.probability, record.age])),
         _quoted(record.reason),

@@ -28,7 +28,7 @@ def with_tag_readings(records: Records, measurements: Sequence[Measurement], con
     for m in measurements:
         if isinstance(m, Range) and (m.robot in tags) != (m.peer in tags):
             ends = (m.robot, m.peer, m.from_antenna) if m.peer in tags else (m.peer, m.robot, m.to_antenna)
-            by_link["range", *ends].append(m)
+            by_link[("range", *ends)].append(m)
             if ends[2] is not None:
                 antennas[m.stamp, ends[0], ends[1]] = ends[2]
     for m in measurements:

@@ -68,7 +68,7 @@ YAML_BYTES = Limit(4 * 1_048_576, "bytes of YAML")
 YAML_VALUES = Limit(1_000_000, "YAML values (with aliases expanded)")
 """The limit on values in a YAML file. A few lines of nested aliases can expand to billions of values."""
 
-_STRING_OR_BRACKET = re.compile(rb'"(?:[^"\\]|\\.)*+"?|[\[\]{}]', re.DOTALL)
+_STRING_OR_BRACKET = re.compile(rb'"[^"]*"?|[\[\]{}]')
 
 
 def json_problem(line: str | bytes) -> str | None:
@@ -82,7 +82,8 @@ def json_problem(line: str | bytes) -> str | None:
     if data.count(b"[") + data.count(b"{") <= NESTING_DEPTH.maximum:
         return None
     depth = deepest = 0
-    for token in _STRING_OR_BRACKET.findall(data):
+    unescaped = data.replace(rb"\\", b"").replace(rb"\"", b"")  # Every remaining quote begins or ends a string.
+    for token in _STRING_OR_BRACKET.findall(unescaped):
         if token in (b"[", b"{"):
             depth += 1
             deepest = max(deepest, depth)

@@ -7,11 +7,12 @@ import unicodedata
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime, timezone
 from math import nan
 from typing import Literal
 
 from dgorl.logs.columns import Units, normalized
+from dgorl.runtime.backports import parse_iso_datetime
 
 _MISSING = frozenset(
     {
@@ -115,8 +116,10 @@ def parse_date(cell: str) -> tuple[float, DateKind]:
     try:
         if found := _LOCAL_DATE.fullmatch(text):
             return _local_date(found), "local"
-        moment = datetime.fromisoformat(text)
-        return (moment.timestamp(), "zoned") if moment.tzinfo else (moment.replace(tzinfo=UTC).timestamp(), "local")
+        moment = parse_iso_datetime(text)
+        if moment.tzinfo:
+            return moment.timestamp(), "zoned"
+        return moment.replace(tzinfo=timezone.utc).timestamp(), "local"
     except CellError:
         raise
     except (ValueError, OverflowError):
@@ -136,5 +139,5 @@ def _local_date(found: re.Match[str]) -> float:
     else:
         raise CellError("is ambiguous, because day and month could be swapped; write dates as 2024-01-31T12:00:00.123")
     hour = int(hour_text) % 12 + 12 * (half.upper() == "PM") if half else int(hour_text)
-    whole_minute = datetime(year, month, day, hour, int(minute), tzinfo=UTC).timestamp()
+    whole_minute = datetime(year, month, day, hour, int(minute), tzinfo=timezone.utc).timestamp()
     return (whole_minute * 1e6 + round(float(seconds.replace(",", ".")) * 1e6)) / 1e6

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import Enum, StrEnum
+from enum import Enum
 from math import inf
 from typing import NamedTuple
 
 from dgorl import se2
+from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.faults import SensorFault
 
 

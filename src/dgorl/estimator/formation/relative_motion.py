@@ -62,7 +62,7 @@ def find_connectivity(window: Window, poses: Array) -> Connectivity:
         & (_scatter(np.abs(a - b)) < OBSERVABILITY.max_distance_ratio * extent)
     )
     _, is_alike, is_rigid = compare_motion(window, poses)
-    is_always_rigid = np.asarray(is_alike.all(axis=0) & is_rigid.any(axis=0))[*pairs.T]
+    is_always_rigid = np.asarray(is_alike.all(axis=0) & is_rigid.any(axis=0))[tuple(pairs.T)]
     seen_directions = np.argwhere(directions).tolist()
     kept = pairs[~in_formation], pairs, pairs[~is_always_rigid]
     return Connectivity(*(component_labels(n, [*each.tolist(), *seen_directions]) for each in kept))

@@ -11,7 +11,6 @@ import struct
 import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, fields
-from enum import StrEnum
 from importlib import import_module
 from pathlib import Path
 from types import MappingProxyType
@@ -20,6 +19,7 @@ from typing import Any, Literal
 from dgorl.errors import ConfigurationError
 from dgorl.io.text import coerced, nearest
 from dgorl.live.transport.transport import NetworkTransport
+from dgorl.runtime.backports import StrEnum
 
 MODES = ("peer", "client")
 ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"

@@ -117,7 +117,8 @@ class _Vertices:
 
     def edges(self, name: str) -> Iterator[str]:
         chain = self.chain
-        upper = chain.covariances[:, *np.triu_indices(3)]
+        rows, columns = np.triu_indices(3)
+        upper = chain.covariances[:, rows, columns]
         for k in chain.joined.tolist():
             step, covariance = chain.steps[k].tolist(), upper[k].tolist()
             yield _line("EDGE_SE2", float(chain.stamps[k]), f"{name}{k - 1}", f"{name}{k}", *step, *covariance)

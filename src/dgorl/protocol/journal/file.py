@@ -21,6 +21,7 @@ import msgspec
 from platformdirs import user_state_path
 
 from dgorl.protocol.journal.entries import Entries, RestoredState
+from dgorl.protocol.journal.failures import Failure, classify_failure
 from dgorl.protocol.journal.pending import SUFFIX, Base, PendingBundle, PendingFile
 from dgorl.protocol.journal.schema import JournalError, connect, create, facts_of, has_journal_header, is_journal
 
@@ -62,17 +63,7 @@ def make_folder(journal: Path) -> None:
 SUFFIXES = ("", "-wal", "-shm", "-journal")
 """The suffixes of a database and of the files that SQLite keeps beside it."""
 
-NOT_DAMAGE = frozenset(
-    {
-        sqlite3.SQLITE_BUSY,
-        sqlite3.SQLITE_CANTOPEN,
-        sqlite3.SQLITE_FULL,
-        sqlite3.SQLITE_LOCKED,
-        sqlite3.SQLITE_NOMEM,
-        sqlite3.SQLITE_PERM,
-        sqlite3.SQLITE_READONLY,
-    }
-)
+NOT_DAMAGE = frozenset(Failure) - {Failure.IOERR}
 """SQLite errors that are caused by the environment and do not indicate a damaged file."""
 
 
@@ -113,7 +104,7 @@ def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: b
     except JournalError as error:
         raise JournalError(f"{path}: {error}") from error
     except DAMAGE as error:
-        if getattr(error, "sqlite_errorcode", 0) & 0xFF in NOT_DAMAGE:
+        if classify_failure(error) in NOT_DAMAGE:
             raise JournalError(f"{path}: cannot be opened: {error}") from error
         if not (marked or is_journal(path)):
             raise JournalError(f"{path}: not a journal; give another file name") from error

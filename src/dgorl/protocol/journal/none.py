@@ -12,6 +12,7 @@ from random import SystemRandom
 from dgorl.estimator.saved.state import SavedState
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.keys import Roster
+from dgorl.protocol.journal.failures import Failure, classify_failure
 from dgorl.protocol.journal.file import make_folder
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError, SensorRecord
@@ -20,7 +21,7 @@ DISK_ERRORS = {errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO}
 """The operating system errors of a disk that is full, broken, or read-only after a fault."""
 NEEDED_BYTES = 256 * 2**10
 """The free space in bytes that a new journal and its write-ahead log need."""
-SQLITE_FULL = {sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR}
+SQLITE_FULL = {Failure.FULL, Failure.IOERR}
 
 
 class NoJournal(Journal):
@@ -96,5 +97,5 @@ def refused_by_disk(error: JournalError) -> bool:
     """Return whether the error was caused by the disk, which may recover, and not by a wrong path."""
     cause = error.__cause__
     if isinstance(cause, sqlite3.Error):
-        return getattr(cause, "sqlite_errorcode", 0) & 0xFF in SQLITE_FULL
+        return classify_failure(cause) in SQLITE_FULL
     return isinstance(cause, OSError) and cause.errno in DISK_ERRORS
