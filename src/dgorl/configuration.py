@@ -4,8 +4,7 @@ A log's own settings override the defaults, a YAML file overrides those, and fla
 fields are what ``dgorl config`` prints.
 """
 
-from __future__ import annotations
-
+# Annotations are not postponed here, because `get_type_hints` of Python 3.10 rejects `InitVar` and `KW_ONLY` as text.
 import dataclasses
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import KW_ONLY, InitVar, dataclass, field
@@ -452,7 +451,7 @@ class Configuration:
         return not is_default or self.window == "all" or any(each is not None for each in vars(self.limits).values())
 
     @classmethod
-    def load(cls, path: str | Path, base: Configuration | None = None) -> Configuration:
+    def load(cls, path: str | Path, base: "Configuration | None" = None) -> "Configuration":
         """Read a YAML file, such as ``dgorl config`` prints, and apply it to ``base`` or to the defaults.
 
         Raises ConfigurationError, with the file's name, for an unknown setting or a value of the wrong type.

@@ -1,4 +1,4 @@
-"""Use rclpy through a child process, for a ROS 2 whose Python differs from ours (Humble has Python 3.10)."""
+"""Use rclpy through a child process, for a ROS 2 whose Python differs from ours."""
 
 from __future__ import annotations
 
