@@ -46,6 +46,7 @@ class Robot:
             self.agent.publish(self.now, 0.0)
 
     def query(self, sql: str) -> list:
+        self.agent.journal.commit()
         with closing(sqlite3.connect(self.agent.journal.path)) as database:
             return [row[0] for row in database.execute(sql)]
 

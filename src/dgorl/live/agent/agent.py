@@ -54,7 +54,7 @@ MOST_UNKNOWN_KEYS = 64
 SENT_AT_ONCE = 8
 """When a full disk recovers, this many of the newest unsent bundles go out at once. Older ones follow gradually."""
 ALONE_AFTER_S = 5.0
-"""After this many seconds without a message, the journal is written in batches, to spare the SD card."""
+"""After this many seconds without a message, the robot's bundles do not wait for the disk, to spare the SD card."""
 
 
 class Agent:
@@ -348,7 +348,7 @@ class Agent:
         Bundles that cannot be stored wait for the next call. With ``final``, odometry does not wait for gyro samples.
         """
         try:
-            self.journal.set_buffering(now - self._last_message > ALONE_AFTER_S)
+            self.journal.set_alone(now - self._last_message > ALONE_AFTER_S)
         except JournalError as error:
             self._note_journal_error(error)
         self._estimator.save(now, final=final)

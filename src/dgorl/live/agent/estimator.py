@@ -357,8 +357,7 @@ class Estimator:
                 self._journal.tick(now, self._ahead)
                 self._ahead.clear()
             try:
-                self._journal.set_buffering(False)
-                self._journal.flush()
+                self._journal.commit()
             except JournalError as refused:
                 self._on_journal_error(refused)
             self._guard.note_failure(error, now, self._journal.newest)

@@ -22,7 +22,7 @@ from platformdirs import user_state_path
 
 from dgorl.protocol.journal.entries import Entries, RestoredState
 from dgorl.protocol.journal.failures import Failure, classify_failure
-from dgorl.protocol.journal.pending import SUFFIX, Base, PendingBundle, PendingFile
+from dgorl.protocol.journal.pending import SUFFIX, Base, PendingBundle, PendingFile, sync_folder
 from dgorl.protocol.journal.schema import JournalError, connect, create, facts_of, has_journal_header, is_journal
 
 
@@ -148,6 +148,7 @@ def _recover_pending(path: Path, database: sqlite3.Connection) -> None:
     pending, entries = PendingFile(path), Entries(database)
     base, records = pending.read()
     if base == Base(int(facts_of(database)["epoch"], 16), entries.newest()):
+        database.execute("PRAGMA synchronous = full")
         database.execute("BEGIN IMMEDIATE")
         for record in records:
             if isinstance(record, PendingBundle):
@@ -251,15 +252,6 @@ class Mark:
     def close(self) -> None:
         """Close the file and release its lock, so that another agent may use the journal."""
         os.close(self._file)
-
-
-def sync_folder(folder: Path) -> None:
-    """Flush a folder's directory entries to the disk."""
-    file = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(file)
-    finally:
-        os.close(file)
 
 
 def boot() -> str:

@@ -56,7 +56,7 @@ QUEUE = 20_000
 """The largest number of entries that wait while the disk cannot be written. The oldest are dropped first."""
 
 BUFFERED_ENTRIES = 256
-"""While buffering, entries are committed in batches of this size. At the default period, that is once a minute."""
+"""Entries move from the pending file to the database in batches of this size, every 20 s in a team of five."""
 
 _Tick = tuple[float, tuple[Entry, ...]]
 
@@ -99,8 +99,9 @@ class Journal:
         self._queue: deque[Entry | _Tick] = deque(maxlen=QUEUE)
         self._pending = PendingFile(path)
         self._boot = boot()
-        self._is_buffering = False
+        self._is_alone = False
         self._buffered = 0  # The number of queued entries that the pending file already holds.
+        self._needs_commit = False  # After a failure, the pending file may end in a record that must not count.
         state = mark.read()
         epoch = SystemRandom().getrandbits(64)
         facts = {"team": roster.team, "robot": robot, "epoch": hexadecimal(epoch)}
@@ -177,10 +178,14 @@ class Journal:
                 )
             following = sequence + 1
         if not self._buffer([Entry(sealed.name, sealed.data) for sealed in bundles]):
-            with self._committed("normal" if self._is_buffering else self._synchronous):
+            with self._committed():
                 for sealed in bundles:
                     self._entries.put(sealed)  # An entry of this name was never sent, because its mark failed.
-        self._write_mark(following)
+        try:
+            self._write_mark(following)
+        except JournalError:
+            self._needs_commit = True
+            raise
         self.next_sequence = following
 
     def receive(self, sealed: Sealed) -> None:
@@ -193,53 +198,53 @@ class Journal:
         self._now = now
 
     def flush(self) -> None:
-        """Write the queued entries so that they survive ``kill -9``, and delete old ones if the journal is too large.
+        """Write the queued entries so that they survive ``kill -9``.
 
         Raises JournalError if writing fails. The entries then stay queued.
         """
-        if len(self._queue) < BUFFERED_ENTRIES and self._buffer():
-            return
-        with self._committed("normal"):
-            if self._now is not None and self._entries.size() > self._limit:
-                self._entries.rotate(self._now - self._keep)
+        if not self._buffer():
+            self.commit()
 
-    def set_buffering(self, is_buffering: bool) -> None:
-        """Switch between a database commit per update and buffering in a side file, which wears an SD card far less.
+    def commit(self) -> None:
+        """Move the queued entries into the database, which gives them numbers. Raises JournalError if writing fails."""
+        with self._committed():
+            pass
 
-        Buffered entries survive ``kill -9``. A power cut loses them, and the robot then restarts as if it had no
-        journal. Raises JournalError if the disk cannot be written.
+    def set_alone(self, is_alone: bool) -> None:
+        """Say whether no peer receives the robot's bundles. They then do not wait for the disk, which spares it.
+
+        After a power cut, a robot that was alone starts a new epoch. Raises JournalError if the disk cannot be written.
         """
-        if is_buffering == self._is_buffering:
+        if is_alone == self._is_alone:
             return
-        if not is_buffering:
-            with self._committed(self._synchronous):
-                pass
-        is_forced = self._synchronous == "full" and not is_buffering
-        self._mark.write(MarkState(self.epoch, self.next_sequence, "" if is_forced else self._boot), force=True)
-        self._is_buffering = is_buffering
+        if not is_alone:
+            self.commit()
+        is_durable = self._synchronous == "full" and not is_alone
+        self._mark.write(MarkState(self.epoch, self.next_sequence, "" if is_durable else self._boot), force=True)
+        self._is_alone = is_alone
 
     def set_robots(self, roster: Roster) -> None:
         """Record that robots joined the team during the current run. Raises JournalError if writing fails."""
-        with self._committed(self._synchronous):
+        with self._committed():
             self._entries.set_robots(roster.robots)
         self._run = replace(self._run, robots=roster.robots, keys=roster.public_keys)
 
     def set_sensors(self, sensors: SensorRecord) -> None:
         """Record what is known about the robot's own sensors. Raises JournalError if writing fails."""
-        with self._committed("normal"):
+        with self._committed():
             self._entries.set_sensors(sensors)
         self.sensors = sensors
 
     def set_jumps(self, jumps: int) -> None:
         """Record the first unused counter of jumps, if it has changed. Raises JournalError if writing fails."""
         if jumps != self.jumps:
-            with self._committed(self._synchronous):
+            with self._committed():
                 self._entries.set_jumps(jumps)
             self.jumps = jumps
 
     def set_state(self, state: SavedState) -> None:
         """Record the estimator's state for the next run. Raises JournalError if writing fails."""
-        with self._committed("normal"):
+        with self._committed():
             self._entries.set_saved(replace(self._run, state=state))
             saved = self._entries.saved()
         self.state = None if saved is None else saved.state  # A replay gets the decoded values too.
@@ -255,7 +260,7 @@ class Journal:
 
         Raises JournalError if writing fails.
         """
-        with self._committed("normal"):
+        with self._committed():
             self._entries.add_run(replace(self._run, since=since))
             self._entries.set_saved(self._run)  # The saved state may be what has made the estimator fail.
             known, _ = self._entries.recall(since)
@@ -288,18 +293,27 @@ class Journal:
             self._database.close()
             self._mark.close()
 
+    @property
+    def _is_durable(self) -> bool:
+        """Whether the robot's own bundles must be on the disk before they are sent."""
+        return self._synchronous == "full" and not self._is_alone
+
     def _buffer(self, own: Sequence[Entry] = ()) -> bool:
-        """Append the queued entries and the bundles ``own`` to the buffer file.
+        """Append the queued entries and the bundles ``own`` to the pending file.
 
         Return False if they need a commit instead.
         """
-        if not self._is_buffering or len(self._queue) + len(own) > BUFFERED_ENTRIES + 1:
+        if self._needs_commit or len(self._queue) + len(own) > BUFFERED_ENTRIES:
             return False
         records = [_record(item) for item in (*islice(self._queue, self._buffered, None), *own)]
+        if not records:
+            return True
         try:
             self._pending.append(records, None if self._buffered else Base(self.epoch, self.newest))
+            if own and self._is_durable:
+                self._pending.sync()
         except OSError:
-            self._buffered = 0  # The file may end in a partial record, so the next attempt writes all of it again.
+            self._needs_commit = True
             return False
         self._queue.extend(own)
         self._buffered = len(self._queue)
@@ -337,14 +351,17 @@ class Journal:
             return None
 
     def _write_mark(self, following: int, *, force: bool = False) -> None:
-        boot_id = self._boot if self._synchronous == "normal" or self._is_buffering else ""
+        boot_id = "" if self._is_durable else self._boot
         self._mark.write(MarkState(self.epoch, following, boot_id), force=force)
 
     @contextmanager
-    def _committed(self, synchronous: Synchronous) -> Iterator[None]:
-        """Run a transaction that also writes the queued entries. If it fails, roll back and raise JournalError."""
+    def _committed(self, synchronous: Synchronous | None = None) -> Iterator[None]:
+        """Run a transaction that also writes the queued entries, and deletes old ones if the journal is too large.
+
+        It replaces the pending file, so it must be at least as durable. If it fails, roll back and raise JournalError.
+        """
         try:
-            self._database.execute(f"PRAGMA synchronous = {synchronous}")
+            self._database.execute(f"PRAGMA synchronous = {synchronous or self._synchronous}")
             self._database.execute("BEGIN IMMEDIATE")
             try:
                 for item in self._queue:
@@ -353,6 +370,8 @@ class Journal:
                     else:
                         self._entries.add_tick(*item)
                 yield
+                if self._queue and self._now is not None and self._entries.size() > self._limit:
+                    self._entries.rotate(self._now - self._keep)
                 newest = self._entries.newest()
                 self._database.execute("COMMIT")
             except BaseException:
@@ -363,9 +382,9 @@ class Journal:
             raise JournalError(f"{self.path}: cannot be written: {error}") from error
         self._queue.clear()
         self.newest = newest
-        if self._is_buffering:
-            self._buffered = 0
-            self._pending.remove()
+        self._buffered = 0
+        self._needs_commit = False
+        self._pending.remove()
 
 
 def _record(item: Entry | _Tick) -> Record:

@@ -51,7 +51,11 @@ class NoJournal(Journal):
         """Raise the disk's JournalError, because nothing can be written."""
         raise self._why
 
-    def set_buffering(self, is_buffering: bool) -> None:
+    def commit(self) -> None:
+        """Raise the disk's JournalError, because nothing can be written."""
+        raise self._why
+
+    def set_alone(self, is_alone: bool) -> None:
         """Do nothing, because no entries are written."""
 
     def set_robots(self, roster: Roster) -> None:

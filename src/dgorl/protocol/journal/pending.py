@@ -1,7 +1,7 @@
-"""The file ``JOURNAL-pending``, which holds the entries that a lone agent has not yet moved into the database.
+"""The file ``JOURNAL-pending``, which holds the entries that an agent has not yet moved into the database.
 
-Each SQLite commit rewrites several 4 KB pages, which wears out an SD card. An agent that receives no messages therefore
-appends its entries to this file and commits them about once a minute. The file survives ``kill -9``.
+Each SQLite commit rewrites several 4 KB pages, which wears out an SD card. An agent therefore appends its entries to
+this file, and commits them in batches. The file survives ``kill -9``, and up to its last ``sync`` also a power cut.
 
 Each record is MessagePack, preceded by its length and CRC-32. The first record names the robot's epoch and the newest
 entry of the database. The file is ignored if the database has changed since, so no entry is ever applied twice.
@@ -9,6 +9,7 @@ entry of the database. The file is ignored if the database has changed since, so
 
 from __future__ import annotations
 
+import os
 import struct
 import zlib
 from collections.abc import Iterable, Iterator
@@ -51,16 +52,26 @@ _records: msgspec.msgpack.Decoder[Base | Record] = msgspec.msgpack.Decoder(Base 
 
 
 class PendingFile:
-    """The file beside a journal that buffers entries between the rare commits of an agent without peers."""
+    """The file beside a journal that buffers entries between the commits of its database."""
 
     def __init__(self, journal: Path) -> None:
         self.path = journal.with_name(journal.name + SUFFIX)
+        self._is_new = False  # Whether the folder's entry for the file may not be on the disk yet.
 
     def append(self, records: Iterable[Record], base: Base | None = None) -> None:
         """Append records. With ``base``, replace the file by one that continues that database state. Raises OSError."""
         bodies = [msgspec.msgpack.encode(record) for record in (*([base] if base else []), *records)]
+        self._is_new |= base is not None
         with self.path.open("wb" if base else "ab") as file:
             file.write(b"".join(_FRAME.pack(len(body), zlib.crc32(body)) + body for body in bodies))
+
+    def sync(self) -> None:
+        """Flush the records to the disk, so that they survive a power cut. Raises OSError."""
+        with self.path.open("ab") as file:
+            os.fsync(file.fileno())
+        if self._is_new:
+            sync_folder(self.path.parent)
+            self._is_new = False
 
     def read(self) -> tuple[Base | None, list[Record]]:
         """Return the database state that the file continues, or None without a file, and the intact records."""
@@ -76,6 +87,15 @@ class PendingFile:
         """Delete the file after its entries were committed. If that fails, the outdated file is harmless."""
         with suppress(OSError):
             self.path.unlink()
+
+
+def sync_folder(folder: Path) -> None:
+    """Flush a folder's directory entries to the disk."""
+    file = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(file)
+    finally:
+        os.close(file)
 
 
 def _decode(data: bytes) -> Iterator[Base | Record]:

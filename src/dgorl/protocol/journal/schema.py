@@ -164,8 +164,12 @@ def _header(path: Path) -> bytes:
 
 
 def connect(path: Path, mode: str) -> sqlite3.Connection:
-    """Open a database in the SQLite mode ``ro``, ``rw`` or ``rwc``. The caller begins transactions explicitly."""
-    return sqlite3.connect(f"file:{quote(str(path))}?mode={mode}", uri=True, isolation_level=None, timeout=5.0)
+    """Open a database in the SQLite mode ``ro``, ``rw`` or ``rwc``.
+
+    The caller begins transactions explicitly, and lets only one thread at a time use the connection.
+    """
+    uri = f"file:{quote(str(path))}?mode={mode}"
+    return sqlite3.connect(uri, uri=True, isolation_level=None, timeout=5.0, check_same_thread=False)
 
 
 def create(path: Path, facts: Mapping[str, str]) -> None:

@@ -20,7 +20,7 @@ from tests.support import committer
 from tests.support.committer import ROSTER, open_journal
 from tests.unit.protocol.journal.test_journal import record_updates
 
-PARTS = ("", "-wal", "-shm", "-mark")
+PARTS = ("", "-wal", "-shm", "-mark", "-pending")
 
 
 def copied(path: Path, folder: Path) -> Path:
@@ -90,11 +90,11 @@ def test_normal_mode_continues_after_a_kill_but_not_after_a_power_cut(path, tmp_
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("part", ["", "-wal", "-mark"])
+@pytest.mark.parametrize("part", ["", "-wal", "-mark", "-pending"])
 def test_files_may_be_truncated_anywhere(path, tmp_path, part):
     """After a power cut truncates one file, the journal opens and reuses no sequence number that was sent.
 
-    If that file is the write-ahead log, everything committed before the truncation point is also kept.
+    If that file is the write-ahead log or the pending file, everything committed before the cut is also kept.
     """
     journal = open_journal(path, keep=1e9)
     log = path.with_name(path.name + "-wal")
@@ -103,7 +103,9 @@ def test_files_may_be_truncated_anywhere(path, tmp_path, part):
         if k == 30:
             journal._database.execute("PRAGMA wal_checkpoint(PASSIVE)")  # Move the first half into the database.
         record_updates(journal, 1, begin=k / 2)
-        ends.append(log.stat().st_size)
+        if k < 50:
+            journal.commit()
+            ends.append(log.stat().st_size)
     whole = {name: path.with_name(path.name + name).read_bytes() for name in PARTS}
     journal.close()
     rng = Random(3)
@@ -119,9 +121,9 @@ def test_files_may_be_truncated_anywhere(path, tmp_path, part):
             assert again.next_sequence == 60
         else:
             assert again.next_sequence == 0
-            assert part != "-wal"
-        if part == "-wal":
-            sure = {number for number, end in enumerate(ends) if end <= cut or number < 30}
+            assert part not in ("-wal", "-pending")
+        if part in ("-wal", "-pending"):
+            sure = {number for number, end in enumerate(ends) if end <= cut or number < 30 or part == "-pending"}
             result = {b.sequence for b in (open_sealed(d, ROSTER).bundle for d in again.known) if b.robot == "r1"}
             assert result >= sure
             assert result == set(range(len(result)))

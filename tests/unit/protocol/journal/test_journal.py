@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -219,9 +220,10 @@ def test_needed_entries_are_kept_above_the_size_limit(path):
     assert len(contents(path).bundles) < 3 * 40 + 10
 
 
-def test_a_full_disk_is_an_error_and_nothing_is_lost(path):
+def test_a_full_disk_is_an_error_and_nothing_is_lost(path, monkeypatch):
     journal = open_journal(path)
     record_updates(journal, 2)
+    monkeypatch.setattr(journal._pending, "append", Mock(side_effect=OSError))
     (pages,) = journal._database.execute("PRAGMA page_count").fetchone()
     journal._database.execute(f"PRAGMA max_page_count = {pages}")
     journal.receive(big := seal(make_bundle("r2", 3, 0, 1.0).bundle, _Padded()))

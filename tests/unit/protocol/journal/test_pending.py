@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -18,6 +20,7 @@ from dgorl.protocol.journal import journal as journal_module
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.pending import Base, PendingFile, PendingUpdate
 from dgorl.protocol.journal.read import contents
+from dgorl.protocol.journal.schema import SensorRecord
 
 ROSTER = Roster("lab", {"r1": None}, insecure=True)
 
@@ -48,7 +51,6 @@ def accepted(path: Path) -> list[int]:
 @pytest.mark.parametrize("updates", [3, 200])
 def test_buffered_entries_are_readable_and_survive_a_crash(path: Path, updates: int) -> None:
     with closing(open_journal(path)) as journal:
-        journal.set_buffering(True)
         write(journal, updates)
         assert accepted(path) == list(range(updates))
         copy = crash_copy(path)
@@ -58,24 +60,65 @@ def test_buffered_entries_are_readable_and_survive_a_crash(path: Path, updates: 
     assert not list(path.parent.rglob("*-pending"))
 
 
-def test_buffering_writes_a_tenth_as_much(path: Path) -> None:
+def test_buffering_writes_a_tenth_as_much_as_a_commit_per_update(path: Path) -> None:
     def written() -> int:
         return sum(file.stat().st_size for file in path.parent.iterdir())
 
     with closing(open_journal(path)) as journal:
         before = written()
-        write(journal, 100)
+        for _ in range(100):
+            write(journal, 1)
+            journal.commit()
         direct = written() - before
-        journal.set_buffering(True)
         before = written()
         write(journal, 200)
         assert (written() - before) / 200 < 0.1 * direct / 100
 
 
+@pytest.mark.parametrize("updates", [1, 3, 200])
+def test_sent_bundles_survive_a_power_cut(path: Path, updates: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    pending = PendingFile(path).path
+    on_disk: dict[str, bytes] = {}
+
+    def fsync(descriptor: int) -> None:
+        if pending.exists() and os.path.samestat(os.fstat(descriptor), pending.stat()):
+            on_disk["contents"] = pending.read_bytes()
+        elif pending.exists() and os.path.samestat(os.fstat(descriptor), path.parent.stat()):
+            on_disk["name"] = pending.read_bytes()[:24]  # The first record tells the successive files apart.
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    with closing(open_journal(path)) as journal:
+        write(journal, updates)
+        copy = crash_copy(path)
+    assert on_disk["contents"].startswith(on_disk["name"])
+    PendingFile(copy).path.write_bytes(on_disk["contents"])
+    monkeypatch.setattr(journal_module, "boot", lambda: "another")
+    with closing(open_journal(copy)) as resumed:
+        assert (resumed.epoch, resumed.next_sequence, resumed.notices) == (journal.epoch, updates, ())
+    assert accepted(copy) == list(range(updates - 1))  # Only the update after the last bundle is lost.
+
+
+def test_a_commit_that_replaces_the_pending_file_waits_for_the_disk(path: Path) -> None:
+    with closing(open_journal(path)) as journal:
+        write(journal, 2)
+        journal.set_sensors(SensorRecord())
+        assert not PendingFile(path).path.exists()
+        assert journal._database.execute("PRAGMA synchronous").fetchone() == (2,)
+
+
+def test_a_bundle_that_the_pending_file_cannot_hold_is_committed(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with closing(open_journal(path)) as journal:
+        write(journal, 2)
+        with monkeypatch.context() as patch:
+            patch.setattr(PendingFile, "sync", Mock(side_effect=OSError))
+            write(journal, 1)
+        write(journal, 1)
+        assert accepted(crash_copy(path)) == [0, 1, 2, 3]
+
+
 def test_a_truncated_or_outdated_pending_file_adds_no_wrong_entries(path: Path) -> None:
     pending = path.with_name(path.name + "-pending")
     with closing(open_journal(path)) as journal:
-        journal.set_buffering(True)
         write(journal, 3)
         saved = pending.read_bytes()
         pending.write_bytes(saved[:-3])
@@ -85,26 +128,28 @@ def test_a_truncated_or_outdated_pending_file_adds_no_wrong_entries(path: Path) 
     assert accepted(path) == [0, 1, 2]
 
 
-@pytest.mark.parametrize("ends_buffered", [True, False])
-def test_a_power_cut_starts_a_new_epoch_only_while_buffering(
-    path: Path, ends_buffered: bool, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("ends_alone", [True, False])
+def test_a_power_cut_starts_a_new_epoch_only_while_the_robot_is_alone(
+    path: Path, ends_alone: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with closing(open_journal(path)) as journal:
-        journal.set_buffering(True)
+        journal.set_alone(True)
         write(journal, 2)
-        journal.set_buffering(ends_buffered)
+        journal.set_alone(ends_alone)
         copy = crash_copy(path)
     monkeypatch.setattr(journal_module, "boot", lambda: "another")
     with closing(open_journal(copy)) as resumed:
-        assert (resumed.epoch != journal.epoch) == ends_buffered
+        assert (resumed.epoch != journal.epoch) == ends_alone
 
 
 def test_a_reader_in_another_process_does_not_detach_the_write_ahead_log(path: Path) -> None:
     program = "import sqlite3, sys; c = sqlite3.connect(sys.argv[1]); c.execute('SELECT * FROM facts'); c.close()"
     with closing(open_journal(path)) as journal:
         write(journal, 2)
+        journal.commit()
         subprocess.run([sys.executable, "-I", "-S", "-c", program, path], check=True)
         write(journal, 2)
+        journal.commit()
         assert accepted(crash_copy(path)) == [0, 1, 2, 3]
 
 
