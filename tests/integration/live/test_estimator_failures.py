@@ -213,6 +213,7 @@ def test_the_process_logs_the_traceback_and_the_journal_entry(team: Lab, caplog:
     agent = team.agents["r1"]
     raising(agent, "update", lambda now: True)
     team.run(13.0)
+    agent.journal.commit()
     newest = agent.journal.newest
     with caplog.at_level(logging.ERROR, logger="dgorl.agent"):
         event_log.log_problems(agent)

@@ -133,15 +133,15 @@ def test_a_robot_added_to_the_team_file_joins_without_a_restart(bench: Bench) ->
     assert sum(step.started is not None for step in dgorl.open(bench.folder / "r1.journal").live.steps) == 1
 
 
-def test_only_a_lone_agent_buffers_its_journal(bench: Bench) -> None:
+def test_the_journal_knows_whether_its_agent_is_alone(bench: Bench) -> None:
     team = bench.team("robots: [r1, r2]")
-    bench.start("r1", team)
+    journal = bench.start("r1", team).journal
     bench.run(7.0)
-    assert (bench.folder / "r1.journal-pending").exists()
+    assert journal._is_alone
     assert len(odometry(bench, "r1", "r1")) == 28
     bench.start("r2", team)
     bench.run(1.0)
-    assert not (bench.folder / "r1.journal-pending").exists()
+    assert not journal._is_alone
 
 
 def test_lines_carry_the_velocity_and_predictions_follow_it(bench: Bench) -> None:
