@@ -7,12 +7,16 @@
 # make gate-renew      Store the present results of these teams. Both take ARGS, such as ARGS='--only tags'.
 # make test-ros2       Test `dgorl ros2` against real rclpy and a discovery server, on loopback (Linux only).
 # make test-minimum    Test with the oldest versions of the dependencies that pyproject.toml allows.
+#                      PYTHON=python3.10 VENV=.venv-3.10 also uses the oldest Python.
 # make check           Check style, formatting and types.
 # make docs            Build the manual into out/site. Any warning fails the build.
 # make data            Download and convert the public recordings of real robots.
 # make results         Regenerate the tables of results. DATA=folder adds other recordings;
 #                      ARGS='--only speed' selects parts.
 # make wheel           Build and test a wheel in dist/, which installs on a fleet of such machines without a compiler.
+# make wheel ARCH=aarch64
+#                      Cross-compile a wheel for 64-bit ARM robots into dist/aarch64/ (Debian only).
+# make test-aarch64    Build that wheel, run the core's tests under qemu, and compare one log with this machine.
 # make sanitize        Run the tests with a core built with AddressSanitizer and UBSan.
 
 PYTHON ?= python3
@@ -25,6 +29,9 @@ TRACKS ?=
 DATA_HOST ?=
 ARGS ?=
 PYTEST_ARGS ?=
+# The processor for which `make wheel` builds. A variable ARCH in the environment is ignored, because other tools set it.
+MACHINE := $(shell uname -m)
+ARCH := $(MACHINE)
 # The extra that `make sanitize` installs. `pytest` is enough for the tests of the C++ core.
 SANITIZE_EXTRA ?= test
 # A wheel of these sources, if there is one already. Otherwise it is built once, and all environments install it.
@@ -53,12 +60,14 @@ ROSIDL_PACKAGES := cmake ninja catkin-pkg setuptools ros-jazzy-ament-package==0.
 MINIMUM_EXTRAS := plot ros2 radios pytest
 # These tests use each dependency of the extras above.
 MINIMUM_TESTS ?= tests/cli/test_completion.py tests/cli/test_run.py tests/integration/sensors/test_sensors.py \
-    tests/unit/live/ros2 tests/unit/logs/bags/test_compressed.py tests/unit/protocol tests/unit/test_configuration.py
+    tests/unit/live/ros2 tests/unit/logs/bags/test_compressed.py tests/unit/protocol tests/unit/runtime \
+    tests/unit/test_configuration.py tests/unit/test_public.py --deselect tests/cli/test_run.py::test_evo_reads_the_trajectories
 
 SOURCES := pyproject.toml CMakeLists.txt $(shell find src cpp -type f -not -name '*.pyc' -not -name '*.so')
 FORMATTED := $(shell find cpp -name '*.cpp' -o -name '*.hpp')
 
-.PHONY: demo test test-long test-slow test-ros2 test-minimum gate gate-renew check docs data results wheel sanitize clean
+.PHONY: demo test test-long test-slow test-ros2 test-minimum test-aarch64 gate gate-renew check docs data results wheel \
+    sanitize clean
 
 demo: $(VENV)/.demo
 	$(VENV)/bin/dgorl demo $(if $(LOG),--log "$(LOG)")
@@ -79,6 +88,10 @@ test-ros2: $(VENV)-ros2/.dev
 
 test-minimum: $(VENV)-minimum/.dev
 	$(VENV)-minimum/bin/python $(PYTEST) -m "not slow" $(MINIMUM_TESTS) $(PYTEST_ARGS)
+
+test-aarch64: $(VENV)/.demo
+	PYTHON=$(PYTHON) .ci/aarch64 build
+	PYTHON=$(PYTHON) VENV=$(VENV) .ci/aarch64 test
 
 gate: $(VENV)/.dev
 	$(VENV)/bin/python -m benchmarks.gate $(ARGS)
@@ -102,6 +115,7 @@ results: $(VENV)/.dev
 	$(VENV)/bin/python -m benchmarks.results $(if $(TRACKS),--tracks "$(TRACKS)") $(if $(DATA),--data "$(DATA)") $(ARGS)
 
 wheel:
+ifeq ($(ARCH),$(MACHINE))
 	test -x $(VENV)/bin/python || $(PYTHON) -m venv $(VENV)
 	$(VENV)/bin/python -m pip install --quiet build
 	rm -rf dist
@@ -110,6 +124,11 @@ wheel:
 	@echo
 	@echo "Copy $$(ls dist/*.whl) to each robot, and run 'pip install' on it there. That needs no compiler."
 	@echo "The robots must have the processor architecture and Python version of this machine, and no older system."
+else ifeq ($(ARCH),aarch64)
+	PYTHON=$(PYTHON) .ci/aarch64 build
+else
+	$(error ARCH must be aarch64 or $(MACHINE), not $(ARCH))
+endif
 
 # Python is not instrumented, so the sanitizer's runtime must be preloaded. Leak detection would report Python's leaks.
 sanitize: $(VENV)-sanitize/.dev

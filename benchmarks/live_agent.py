@@ -20,7 +20,7 @@ from tests.support.live.memory import Air
 from dgorl.configuration import supplied_settings
 from dgorl.estimator.times import journal_length
 from dgorl.live.agent.agent import Agent
-from dgorl.live.agent.process import IDLE_FRACTION, max_update_delay
+from dgorl.live.agent.schedule import Schedule
 from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.fault_file import read_faults
 from dgorl.live.transport.faults import Faulty
@@ -64,7 +64,8 @@ class _Scheduler:
 
     def __init__(self, agent: Agent) -> None:
         self._agent, self._lines = agent, list[bytes]()
-        self._busy_until, self._idle_at = -inf, inf
+        self._schedule = Schedule(agent)
+        self._busy_until = -inf
 
     def step(self, poll: Poll) -> Answer:
         """Do the work that would begin during a step. An update that is due waits for work in progress."""
@@ -72,26 +73,19 @@ class _Scheduler:
         self._lines += poll.lines
         start = max(poll.now, self._busy_until)
         while start < poll.until:
-            began, report = time.process_time(), None
+            began = time.process_time()
             for line in self._lines:
                 agent.take_line(line, start)
             self._lines.clear()
-            if start >= agent.due:
-                if (report := agent.step(start, parts=True, max_delay=max_update_delay(1.0))) is not None:
-                    report.line()
-            else:
-                agent.poll(start)
-                if start >= self._idle_at and not agent.use_idle_time():
-                    self._idle_at = inf
+            if (report := self._schedule.work(start)) is not None:
+                report.line()
             spent = time.process_time() - began
             answer.cpu_s += spent
             start = self._busy_until = start + spent
             if report is not None:
-                self._idle_at = report.stamp + IDLE_FRACTION * agent.team.configuration.period
                 answer.updates.append((report.stamp, start))
                 answer.peak_mb = peak_rss_mb()
-            if start < min(agent.due, self._idle_at):
-                break
+            start = max(start, self._schedule.find_next_work(start))
         return answer
 
 

@@ -104,6 +104,15 @@ class TestLinesIn:
         assert next(iter(lines)) == b"first"
         assert list(lines) == [b"second"]
 
+    def test_available_lines_are_taken_without_waiting(self, pipe: tuple[LinesIn, int]) -> None:
+        lines, end = pipe
+        assert lines.take_available() == []
+        os.write(end, b"one\ntw")
+        assert (lines.take_available(), lines.has_ended) == ([b"one"], False)
+        os.write(end, b"o")
+        os.close(end)
+        assert (lines.take_available(), lines.has_ended) == ([b"two"], True)
+
     def test_an_endless_line_is_truncated(self, tmp_path: Path) -> None:
         (tmp_path / "input").write_bytes(b"x" * 3 * LONGEST_LINE + b"\nnext\n")
         with (tmp_path / "input").open("rb") as file:

@@ -7,7 +7,8 @@ file in which the agent records all bundles.
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from math import ceil, floor, inf
 
@@ -17,8 +18,9 @@ from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
-from dgorl.live.agent.estimator import Estimator, Failure, Override
+from dgorl.live.agent.estimator import Computing, Estimator, Failure, Override
 from dgorl.live.agent.late_clock import find_parked_since
+from dgorl.live.agent.overload import OverloadCheck
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
@@ -62,6 +64,9 @@ class Agent:
 
     Call :meth:`step` at 10 Hz or more. All times are in seconds on the robot's clock, which must not run backward.
     ``wire_bytes`` returns the number of bytes that the process has sent, including headers.
+
+    The estimator enters ``computing`` for each long computation. Another thread may meanwhile call :meth:`take_line`,
+    :meth:`exchange` and :meth:`publish_due`.
     """
 
     def __init__(
@@ -73,6 +78,7 @@ class Agent:
         journal: Journal,
         now: float,
         wire_bytes: Callable[[], int | None] = lambda: None,
+        computing: Computing = nullcontext,
     ) -> None:
         self.robot, self.team = robot, team
         self.transport, self.journal = transport, journal
@@ -86,6 +92,10 @@ class Agent:
         self._starts_until = now + STARTUP_S
         """Late odometry is no fault before this time, unless it has already been punctual."""
         self._signer, self._wire_bytes = signer, wire_bytes
+        self._computing = computing
+        self._overload = OverloadCheck()
+        self._newest_cuts: dict[str, float] = {}
+        """The creation time of each peer's newest bundle, in seconds on its clock."""
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
         self._upgrades = UpgradeCheck()
@@ -104,7 +114,9 @@ class Agent:
         ``before`` is the protocol state of an epoch that has just ended, whose counters continue.
         """
         team, journal, key = self.team, self.journal, (self.robot, self.journal.epoch)
-        self._estimator = Estimator(key, team, journal, self._open_bundles, self._note_journal_error, self._continuity)
+        self._estimator = Estimator(
+            key, team, journal, self._open_bundles, self._note_journal_error, self._continuity, self._computing
+        )
         self._gossip = Gossip(
             *key,
             team.roster,
@@ -269,6 +281,15 @@ class Agent:
         """The time of the next update in seconds, or minus infinity while an update is partly computed."""
         return -inf if self._update_stamp is not None else (self._update_index + 1) * self.team.configuration.period
 
+    @property
+    def awaits_peers(self) -> bool:
+        """Whether a peer's bundle for the next update is missing, although the one before it has arrived."""
+        configuration = self.team.configuration
+        if configuration.clock != "shared" or configuration.distribution != "gossip":
+            return False
+        due = self.due
+        return any(due - 1.5 * configuration.period < cut < due for cut in self._newest_cuts.values())
+
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
 
@@ -280,19 +301,19 @@ class Agent:
         already arrived, so its checkpoint is computed only once.
         """
         self.poll(now)
+        self.publish_due(now, now, max_delay=max_delay)
         period = self.team.configuration.period
         index = floor(now / period)
         if self._update_stamp is None:
             if index <= self._update_index:
                 return None
-            may_skip = self._estimator.prepared_for != self.due
-            self._update_index += 1
-            if may_skip:
-                self._update_index = max(self._update_index, min(ceil((now - max_delay) / period), index))
-            self._publish_once(self._update_index, now)
+            following = self._update_index + 1
+            oldest = min(ceil((now - max_delay) / period), index)
+            self._update_index = following if self._is_prepared else max(following, oldest)
+            self._overload.note_update(skipped=self._update_index - following)
             self._update_stamp = self._update_index * period
+            self._estimator.save(now)
             self._estimator.accept(self._update_stamp, delay=now - self._update_stamp)
-        self._publish_once(index, now)  # Peers must not time out while this robot works on a long update.
         stamp = self._update_stamp
         if parts and self._estimator.prepare(stamp):
             return None
@@ -300,10 +321,28 @@ class Agent:
         self._send_telemetry(report, now)
         return report
 
-    def _publish_once(self, index: int, now: float) -> None:
-        if index > self._published_index:
-            self._published_index = index
-            self.publish(index * self.team.configuration.period, now)
+    @property
+    def _is_prepared(self) -> bool:
+        """Whether data for the next update was accepted in idle time, so that it must not be skipped."""
+        return self._estimator.prepared_for == self.due
+
+    def publish_due(self, until: float, now: float, *, max_delay: float = 0.0) -> None:
+        """Send the measurements of the periods that have ended by ``until`` seconds, unless that was done.
+
+        An update can use only whole bundles, so a bundle ends with each period whose update may still come. The periods
+        that ended more than ``max_delay`` seconds ago share one.
+        """
+        period = self.team.configuration.period
+        newest = floor(until / period)
+        if newest <= self._published_index:
+            return
+        following = self._published_index + 1
+        oldest = max(following, min(ceil((now - max_delay) / period), newest))
+        indices = list(range(oldest, newest + 1))
+        if self._is_prepared and following <= self._update_index + 1 < oldest:
+            indices.insert(0, self._update_index + 1)
+        self._published_index = newest
+        self._send_bundles([index * period for index in indices], now)
 
     def use_idle_time(self) -> bool:
         """Do one part of the next update's work in advance, and return whether more parts remain.
@@ -318,11 +357,15 @@ class Agent:
             self._link_states = self._estimator.link_states()
         return self._estimator.anticipate(self._update_index * self.team.configuration.period, self.due)
 
-    def poll(self, now: float) -> None:
+    def exchange(self, now: float) -> None:
         """Process the messages received from peers, and send the protocol messages that are due at ``now`` seconds."""
         for message in self.transport.poll():
             self._receive(message)
         self._send(self._gossip.tick(now))
+
+    def poll(self, now: float) -> None:
+        """Exchange messages, and start a new epoch if they show that this one has ended."""
+        self.exchange(now)
         for robot, warning in self._upgrades.warnings(self._gossip, self.team.outdated_hash, now):
             self.warnings.append((warning, {"upgrade": robot}))
         if why := self._gossip.own_epoch.reason_to_renew(now):
@@ -346,17 +389,21 @@ class Agent:
         """Pack the robot's measurements up to ``until`` seconds into signed bundles, journal them, and send them.
 
         Bundles that cannot be stored wait for the next call. With ``final``, odometry does not wait for gyro samples.
+        The estimator's state is saved too, if that is due.
         """
+        self._send_bundles([until], now, final=final)
+        self._estimator.save(now, final=final)
+
+    def _send_bundles(self, ends: Sequence[float], now: float, *, final: bool = False) -> None:
         try:
             self.journal.set_alone(now - self._last_message > ALONE_AFTER_S)
         except JournalError as error:
             self._note_journal_error(error)
-        self._estimator.save(now, final=final)
-        for bundle in self._bundler.cut(until, final=final):
+        for bundle in [bundle for end in ends for bundle in self._bundler.cut(end, final=final)]:
             self._upgrades.note_published(bundle)
             self._unsent.append(seal(self._announcer.announce(bundle, self.team, self.latest), self._signer))
             self._sensors.note(self._unsent[-1], now)
-        while self._unsent and self._unsent[0].bundle.cut < until - self.team.configuration.history:
+        while self._unsent and self._unsent[0].bundle.cut < ends[-1] - self.team.configuration.history:
             self._unsent.popleft()
             self._rejected["not committed in time"] += 1
         if not self._unsent:
@@ -434,6 +481,7 @@ class Agent:
             dead_reckoning=self._continuity.dead_reckoning,
             frame=WORLD if self.team.frame_of(self.robot) == WORLD else UNSET,
             stalled=self.latest is not None and self.latest.estimate.stalled,
+            overloaded=self._overload.is_overloaded,
         )
 
     def close(self) -> None:
@@ -473,6 +521,8 @@ class Agent:
         self._last_message = max(self._last_message, message.at)
         reaction = self._gossip.receive(message.channel, message.sender, message.payload, message.at)
         for sealed in reaction.new:
+            robot = sealed.bundle.robot
+            self._newest_cuts[robot] = max(sealed.bundle.cut, self._newest_cuts.get(robot, -inf))
             self.journal.receive(sealed)
             self._sensors.note(sealed, message.at)
             self._estimator.offer(sealed)

@@ -11,7 +11,7 @@ import time
 import traceback
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from math import inf
 from typing import TYPE_CHECKING
@@ -40,6 +40,9 @@ if TYPE_CHECKING:
 
 Override = Callable[[TeamNow], TeamNow]
 """A function that replaces the robot's own solution by the result of distributed optimization."""
+
+Computing = Callable[[], AbstractContextManager[None]]
+"""Returns a context for work that touches only the estimate, and neither the queue of bundles nor the journal."""
 
 ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
 """The peer estimates, clock offsets and sensor calibration of a report. The calibration is set once in 5 s."""
@@ -81,7 +84,9 @@ class Estimator:
         open_bundles: Callable[[Iterable[bytes]], Iterable[Sealed]],
         on_journal_error: Callable[[JournalError], None],
         continuity: Continuity,
+        computing: Computing,
     ) -> None:
+        self._computing = computing
         self._continuity = continuity
         self._team_stamp = 0.0
         """The time of the latest estimate, in seconds of team time."""
@@ -163,7 +168,7 @@ class Estimator:
             accepted = self._feed.due(now, takes_late=takes_late, final=final, pacing=pacing, delay=delay)
             self._journal.tick(now, (*self._ahead, *accepted))
             self._ahead.clear()
-            with self._guarded(now):
+            with self._guarded(now), self._computing():
                 self._restore(now)
                 for sealed in accepted:
                     self._add(sealed.bundle)
@@ -184,7 +189,7 @@ class Estimator:
             return
         self._saved_at = now
         state = None
-        with self._guarded(now):
+        with self._guarded(now), self._computing():
             state = self._team.save()
         if state is not None and _supersedes(state, self._journal.state, history):
             try:
@@ -196,7 +201,7 @@ class Estimator:
         """Compute one checkpoint for ``now``, and return whether more remain."""
         began, more = time.process_time(), False
         if not self._guard.is_paused(now):
-            with self._guarded(now):
+            with self._guarded(now), self._computing():
                 more = self._team.prepare(self._team_time(now))
         self.cpu_s += time.process_time() - began
         return more
@@ -210,7 +215,9 @@ class Estimator:
         began = time.process_time()
         if not self._guard.is_paused(now):
             with self._guarded(now):
-                work(self._team.update(now))
+                with self._computing():
+                    team = self._team.update(now)
+                work(team)
         self.cpu_s += time.process_time() - began
 
     def report_parts(self, now: float, override: Override | None = None) -> ReportParts:
@@ -221,9 +228,10 @@ class Estimator:
         began = time.process_time()
         names = self._file.configuration.tags if self._ego == WORLD else self._file.robots
         parts: ReportParts = isolated_peers(name for name in names if name not in (self._ego, WORLD)), {}, None
-        self._team_stamp, self.latest = now, None
+        self._team_stamp = now
+        latest = None
         if not self._guard.is_paused(now):
-            with self._guarded(now):
+            with self._guarded(now), self._computing():
                 self._team_stamp = self._team_time(now)
                 # The rounds of a distributed optimization have already chosen their time.
                 stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
@@ -235,7 +243,8 @@ class Estimator:
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
                 tag = None if self._ego == self._clock[0] else self._clock[0]
-                self.latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
+                latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
+        self.latest = latest
         if self.latest is None:
             self._continuity.timestamps.choose(now, now)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
@@ -285,9 +294,10 @@ class Estimator:
             if self._anticipated != now:
                 self._anticipated = now
                 self._revise(previous, now)
-            more = self.prepared_for == now and self._is_shared and self._team.prepare(now)
-            if not more:
-                self._team.anticipate(self._team_stamp + now - previous)
+            with self._computing():
+                more = self.prepared_for == now and self._is_shared and self._team.prepare(now)
+                if not more:
+                    self._team.anticipate(self._team_stamp + now - previous)
         self._cpu_ahead_s += time.process_time() - began
         return more
 

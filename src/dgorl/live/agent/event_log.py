@@ -11,6 +11,8 @@ from math import inf
 from dgorl.estimate import ReasonCode
 from dgorl.live.agent.agent import BAD_LINE, DISK, Agent
 from dgorl.live.agent.json_logs import log_faults, log_repeats
+from dgorl.live.agent.overload import suggest_relief
+from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
 from dgorl.protocol.bundles.envelope import Reason
 
@@ -46,6 +48,7 @@ class EventLog:
         self._checked_at = self._summarized_at = time.monotonic()
         self._spent = time.process_time()
         self._rejected: Counter[str] = Counter()
+        self._was_overloaded = False
         self._logged_faults: set[tuple[str, str, str]] = set()
         self._doubt_s, self._reported_at, self._has_advised = 0.0, inf, False
 
@@ -82,6 +85,15 @@ class EventLog:
                 fields = {"reason": reason, "times": grown}
                 log.warning("measurements or messages were left out", extra={"fields": fields, "kind": reason})
         self._rejected = Counter(report.rejected)
+
+    def report_load(self, report: Report, team: TeamFile, predict_rate: float) -> None:
+        """Warn when an overload begins, with the settings that help, and note when it ends."""
+        if report.overloaded and not self._was_overloaded:
+            what = "the agent is overloaded and skips updates; give it more CPU time, or lower the sensors' rates"
+            log.warning(what, extra={"fields": {"settings_that_help": suggest_relief(team, predict_rate)}})
+        elif self._was_overloaded and not report.overloaded:
+            log.info("the overload has ended")
+        self._was_overloaded = report.overloaded
 
 
 DETAILED_REASONS = frozenset({BAD_LINE, DISK, *(str(reason) for reason in Reason if reason is not Reason.RATE)})

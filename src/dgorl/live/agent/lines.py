@@ -6,12 +6,16 @@ interpreter needs at exit.
 
 from __future__ import annotations
 
+import fcntl
 import logging
 import os
 import queue
+import select
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from ipaddress import ip_address
 from typing import Protocol
 
@@ -28,51 +32,65 @@ LINES_WAITING = 10_000
 BYTES_WAITING = 16 * 2**20
 """The input queue holds at most this many bytes."""
 
+PIPE_BYTES, READ_BYTES = 2**20, 2**16
+"""The size of stdin's pipe, which keeps a writer from blocking while the agent starts, and the size of one read."""
+
 log = logging.getLogger("dgorl.agent")
 
 
 class LinesIn:
-    """Iterates over the nonblank lines from a file descriptor. Lines above the size limit are truncated."""
+    """Reads the nonblank lines from a file descriptor. Lines above the size limit are truncated."""
 
     def __init__(self, descriptor: int) -> None:
+        self.has_ended = False
         self._descriptor = descriptor
-        self._rest = bytearray()
+        self._lines: deque[bytes] = deque()
+        self._rest = b""
+        if sys.platform == "linux":
+            with suppress(OSError):  # The descriptor is no pipe, or the system allows no larger one.
+                fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
 
     def __iter__(self) -> Iterator[bytes]:
         """Yield lines as they arrive. A new iterator continues where the previous one stopped."""
-        rest = self._rest
-        while True:
-            while (end := rest.find(b"\n")) >= 0:
-                line = bytes(rest[:end])
-                del rest[: end + 1]
-                if line.strip():
-                    yield line
-            if len(rest) > LONGEST_LINE:
-                del rest[LONGEST_LINE + 1 :]
-            data = os.read(self._descriptor, 65536)
-            if not data:
+        while self._lines or not self.has_ended:
+            if self._lines:
+                yield self._lines.popleft()
+            else:
+                self._read()
+
+    def take_available(self) -> list[bytes]:
+        """Return the lines that have arrived, without waiting. A call reads at most ``PIPE_BYTES``."""
+        for _ in range(PIPE_BYTES // READ_BYTES):
+            if self.has_ended or not select.select([self._descriptor], [], [], 0.0)[0]:
                 break
-            rest += data
-        if rest.strip():
-            yield bytes(rest)
-        rest.clear()
+            self._read()
+        lines = list(self._lines)
+        self._lines.clear()
+        return lines
+
+    def _read(self) -> None:
+        try:
+            data = os.read(self._descriptor, READ_BYTES)
+        except OSError:  # A terminal that has hung up reports its end like this.
+            data = b""
+        self.has_ended = not data
+        *lines, rest = (self._rest + (data or b"\n")).split(b"\n")
+        self._rest = rest[: LONGEST_LINE + 1]
+        self._lines.extend(line[: LONGEST_LINE + 1] for line in lines if line.strip())
 
 
 class LineQueue:
-    """Passes input lines from reader threads to the main loop. Both the number of lines and their size are limited."""
+    """Passes input lines from other threads to the main loop. Both the number of lines and their size are limited."""
 
     def __init__(self) -> None:
         self._lines: deque[bytes] = deque()
         self._bytes = 0
-        self._changed = threading.Condition()
+        self._lock = threading.Lock()
 
-    def put(self, line: bytes, *, wait: bool) -> bool:
-        """Queue a line and return True.
-
-        If the queue is full, block until there is room, or return False at once if ``wait`` is False.
-        """
-        with self._changed:
-            if not self._changed.wait_for(self._has_room, None if wait else 0.0):
+    def put(self, line: bytes) -> bool:
+        """Queue a line and return True, or return False if the queue is full."""
+        with self._lock:
+            if len(self._lines) >= LINES_WAITING or self._bytes >= BYTES_WAITING:
                 return False
             self._lines.append(line[: LONGEST_LINE + 1])
             self._bytes += len(self._lines[-1])
@@ -80,13 +98,9 @@ class LineQueue:
 
     def take_all(self) -> deque[bytes]:
         """Remove and return all queued lines."""
-        with self._changed:
+        with self._lock:
             lines, self._lines, self._bytes = self._lines, deque(), 0
-            self._changed.notify_all()
         return lines
-
-    def _has_room(self) -> bool:
-        return len(self._lines) < LINES_WAITING and self._bytes < BYTES_WAITING
 
 
 class LinesOut:

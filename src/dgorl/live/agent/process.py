@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import os
 import sys
-import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -24,6 +23,8 @@ from dgorl.live.agent.late_clock import inherit
 from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, LocalSession, port_of
 from dgorl.live.agent.predictions import PredictionPublisher
 from dgorl.live.agent.robot_clock import MachineClock, Pace
+from dgorl.live.agent.schedule import Schedule
+from dgorl.live.agent.standby import Standby
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
@@ -46,8 +47,10 @@ LARGE_STEP_S = 1.0
 
 The robot's earlier timestamps are useless after such a step.
 """
-POLL_INTERVAL_S = 0.03
-"""The interval at which the network is polled, in seconds."""
+POLL_INTERVAL_S = 0.1
+"""The interval at which the input and the network are polled, in seconds. Larger batches take less CPU time."""
+PROMPT_POLL_INTERVAL_S = 0.03
+"""The interval in seconds with predictions, which need the newest odometry, with rounds, and with a fast clock."""
 SHORTEST_POLL_INTERVAL_S = 0.002
 """The shortest polling interval in seconds, which applies when ``dgorl fleet`` plays a log faster than real time."""
 
@@ -56,14 +59,6 @@ INTERFACE_CHECK_S = 1.0
 
 DISK_RETRY_S = 2.0
 """The interval at which a full disk is tried again, in seconds."""
-
-IDLE_FRACTION = 0.25
-"""The next update is prepared after this fraction of the update period, when the peers' data has arrived."""
-UPDATE_DELAY_S = 0.003
-"""Each update is delayed by this many seconds, so that the robot's own latest measurements are included."""
-
-MAX_DELAY_REAL_S, MAX_DELAY_S = 1.0, 5.0
-"""An update is skipped once it is overdue by the first number of real seconds, or the second on the robot's clock."""
 
 log = logging.getLogger("dgorl.agent")
 
@@ -124,6 +119,8 @@ class _Process:
         self.now = self.clock.now if setup.pace is None else setup.pace.now
         self.rate = 1.0 if setup.pace is None else setup.pace.rate
         self.lines = LineQueue()
+        self._stdin = setup.stdin
+        self._standby = Standby()
         self.out = LinesOut(sys.stdout.fileno())
         self.local: AgentOutput | None = None
         self.event_log = EventLog()
@@ -182,12 +179,12 @@ class _Process:
             self.local = LocalSession(setup.robot, setup.local, self._take)
         elif setup.door is not None:
             self.local = setup.door(self._take)
-        if setup.stdin is not None:
-            threading.Thread(target=self._read, args=(setup.stdin,), daemon=True).start()
 
     def _agent(self, journal: Journal) -> Agent:
         robot, team = self.setup.robot, self.setup.team
-        agent = agent_class(team)(robot, team, self._signer, self.transport, journal, self.now(), self._wire_bytes)
+        agent = agent_class(team)(
+            robot, team, self._signer, self.transport, journal, self.now(), self._wire_bytes, self._standby.computing
+        )
         agent.note_clock_step(*self._clock_step)
         agent.retire(self._retired_epochs)
         self._log_start(journal)
@@ -279,37 +276,27 @@ class _Process:
         """
         setup = self.setup
         end = inf if setup.until is None else setup.until
-        poll_s = max(min(POLL_INTERVAL_S, POLL_INTERVAL_S * 10 / self.rate), SHORTEST_POLL_INTERVAL_S)
-        grace = UPDATE_DELAY_S * self.rate
-        ended, idle_at = False, inf
-        while not (self.stop.received or self.needs_exec) and (now := self.now()) < end + setup.settle:
-            if self.hangup.take():
-                self._reload(agent)
-            self._take_lines(agent)
-            if self._needs_new_session:
-                agent.publish(now, now, final=True)
-                return False
-            if should_restart():
-                return True
-            if ended:
-                agent.poll(now)
-                agent.publish(end, now, final=True)
-            elif now >= min(agent.due, end) + grace:
-                report = agent.step(min(now, end), parts=True, max_delay=max_update_delay(self.rate))
-                if report is not None:
+        schedule = Schedule(agent, self.rate, end)
+        poll_s = self._choose_poll_interval()
+        with self._standby.serving(lambda: self._exchange(agent, schedule)):
+            while not (self.stop.received or self.needs_exec) and self.now() < end + setup.settle:
+                if self.hangup.take():
+                    self._reload(agent)
+                now = self.now()  # A bundle must not end later than the input that has been read.
+                self._take_lines(agent)
+                if self._needs_new_session:
+                    agent.publish(now, now, final=True)
+                    return False
+                if should_restart():
+                    return True
+                if (report := schedule.work(now)) is not None:
                     self._predictions.latest = agent.latest
                     self._publish_report(report)
-                    idle_at = report.updated + IDLE_FRACTION * agent.team.configuration.period
-                ended = now >= end and agent.due > end
-            else:
-                agent.poll(now)
-                if now >= idle_at and (agent.due > end or not agent.use_idle_time()):
-                    idle_at = inf
-            self.event_log.check(agent)
-            if self.interfaces.watched and time.monotonic() >= self._network_at:
-                self._check_interfaces(self.network)
-            wake_at = inf if ended else min(agent.due + grace, idle_at)
-            time.sleep(min(poll_s, max(wake_at - self.now(), 0.0) / self.rate))
+                self.event_log.check(agent)
+                if self.interfaces.watched and time.monotonic() >= self._network_at:
+                    self._check_interfaces(self.network)
+                now = self.now()
+                time.sleep(min(poll_s, max(schedule.find_next_work(now) - now, 0.0) / self.rate))
         self._take_lines(agent)
         self._predictions.close()
         last = min(self.now(), end)
@@ -319,11 +306,24 @@ class _Process:
         self.event_log.check(agent)
         return False
 
+    def _choose_poll_interval(self) -> float:
+        """Return the longest pause of the main loop in real seconds."""
+        is_prompt = self.setup.predict_rate > 0 or self.setup.team.configuration.distribution != "gossip"
+        interval = PROMPT_POLL_INTERVAL_S if is_prompt or self.rate > 1 else POLL_INTERVAL_S
+        return max(min(interval, interval * 10 / self.rate), SHORTEST_POLL_INTERVAL_S)
+
+    def _exchange(self, agent: Agent, schedule: Schedule) -> None:
+        """Do the part of the main loop's work that must not wait for the estimator."""
+        now = self.now()
+        self._take_lines(agent)
+        if not self._needs_new_session:
+            schedule.exchange(now)
+
     def _take_lines(self, agent: Agent) -> None:
         ahead = self._check_clock(agent)
         if self._needs_new_session:
             return
-        for line in self.lines.take_all():
+        for line in (*self.lines.take_all(), *self._read_stdin()):
             error_line = agent.take_line(line, self.now(), ahead)
             if error_line is not None:
                 log.warning("bad line", extra={"fields": {"what": error_line.what, "line": error_line.line}})
@@ -389,6 +389,7 @@ class _Process:
 
     def _publish_report(self, report: Report) -> None:
         self.event_log.report(report)
+        self.event_log.report_load(report, self.setup.team, self.setup.predict_rate)
         line = without_expired(report, self.now()).line()
         self.out.write(line)
         if self.local is not None:
@@ -400,14 +401,17 @@ class _Process:
             self.local.prediction(line)
 
     def _take(self, line: bytes) -> None:
-        if not self.lines.put(line, wait=False):
+        if not self.lines.put(line):
             log.warning("the input queue is full, so a measurement line was dropped")
 
-    def _read(self, stdin: LinesIn) -> None:
-        """Queue the lines from stdin. A writer that is faster than the agent is blocked."""
-        for line in stdin:
-            self.lines.put(line, wait=True)
-        log.info("no more measurements on stdin")
+    def _read_stdin(self) -> list[bytes]:
+        if self._stdin is None:
+            return []
+        lines = self._stdin.take_available()
+        if self._stdin.has_ended:
+            self._stdin = None
+            log.info("no more measurements on stdin")
+        return lines
 
     def _connect(self, team: TeamFile) -> None:
         setup = self.setup
@@ -433,11 +437,6 @@ class _Process:
             case Advice.BEGIN_ANEW:
                 log.warning("an interface has a new address: the agent restarts in order to use it")
                 self.needs_exec = True
-
-
-def max_update_delay(rate: float) -> float:
-    """Return how many seconds an update may be overdue on a clock that runs ``rate`` times as fast as real time."""
-    return min(MAX_DELAY_REAL_S * rate, MAX_DELAY_S)
 
 
 def agent_class(team: TeamFile) -> type[Agent]:

@@ -125,7 +125,8 @@ class AgentInRounds(Agent):
         period = self.team.configuration.period
         before, self._update_index = self._update_index, floor(now / period)
         if self._update_index > before:
-            self.publish(self._update_index * period, now)
+            self.publish_due(now, now)
+            self._estimator.save(now)
         updates = ceil(ROUND_COUNTS[self.team.configuration.distribution] * ROUND_S / period)
         if self._update_index // updates == before // updates:
             return None

@@ -188,6 +188,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     frame: str | msgspec.UnsetType = msgspec.UNSET
     """It is ``world`` if the peers are tags in the world frame, and omitted if they are in the robot's own."""
     stalled: bool = False
+    overloaded: bool = False
+    """Whether the agent lacks the CPU time for all of its updates."""
 
     @property
     def updated(self) -> float:

@@ -1,0 +1,155 @@
+"""An agent waits briefly for the data of a period, and keeps working when it lacks CPU time."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from dgorl import Status, Team
+from dgorl.live.agent.event_log import EventLog
+from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_relief
+from dgorl.live.agent.schedule import PEER_WAIT_S, SENSOR_WAIT_S, Schedule
+from dgorl.live.agent.standby import Standby
+from dgorl.live.telemetry.report import Report, peers_of
+from dgorl.logs import formats
+from dgorl.protocol.journal.read import contents
+from dgorl.replay import replay
+from tests.support.live.bench import Bench
+from tests.support.live.lab import Lab
+from tests.support.teams import simulated
+
+TEAM = "robots: [r1, r2]\nstart: {r1: [0, 0, 0], r2: [3, 0, 0]}\nstart_stamp: 0"
+
+
+@pytest.fixture
+def bench(tmp_path: Path) -> Iterator[Bench]:
+    """Two agents that have driven for 3 s."""
+    with Bench(tmp_path) as bench:
+        team = bench.team(TEAM)
+        bench.start("r1", team)
+        bench.start("r2", team)
+        bench.run(3.0)
+        yield bench
+
+
+def drive(bench: Bench, start: float, end: float) -> None:
+    for k in range(round(4 * start), round(4 * end)):
+        for robot in bench.agents:
+            bench.feed(robot, type="odometry", start=k / 4, end=(k + 1) / 4, v=0.2, omega=0.1)
+
+
+def work(bench: Bench, schedule: Schedule, now: float) -> Report | None:
+    bench.air.now = now
+    return schedule.work(now)
+
+
+def test_an_update_waits_for_late_sensors_and_then_for_the_peers(bench: Bench) -> None:
+    first, second = map(Schedule, bench.agents.values())
+    assert work(bench, first, 3.51) is None
+    assert first.find_next_work(3.51) == 3.5 + SENSOR_WAIT_S
+    drive(bench, 3.0, 3.5)
+    assert work(bench, first, 3.55) is None
+    assert work(bench, second, 3.56).stamp == 3.5
+    assert work(bench, first, 3.57).stamp == 3.5
+    update = contents(bench.folder / "r1.journal").runs[-1].ticks[-1]
+    ends = {bundle.robot: bundle.odometry[-1].end for bundle in update.bundles}
+    assert ends == {"r1": 3.5, "r2": 3.5}
+
+
+def test_a_silent_peer_delays_only_one_update_and_that_briefly(bench: Bench) -> None:
+    schedule = Schedule(bench.agents["r1"])
+    drive(bench, 3.0, 4.0)
+    assert work(bench, schedule, 3.59) is None
+    assert schedule.find_next_work(3.59) == 3.5 + PEER_WAIT_S
+    assert work(bench, schedule, 3.5 + PEER_WAIT_S).stamp == 3.5
+    assert work(bench, schedule, 4.05).stamp == 4.0
+
+
+def test_delayed_updates_have_the_robots_own_odometry(bench: Bench) -> None:
+    drive(bench, 3.0, 5.0)
+    schedule = Schedule(bench.agents["r1"])
+    bench.air.now = 5.0
+    bench.agents["r2"].publish_due(5.0, 5.0, max_delay=1.0)
+    reports = [work(bench, schedule, 5.2) for _ in range(2)]
+    assert [(report.stamp, report.peers["r2"].status) for report in reports] == [(4.5, "tracked"), (5.0, "tracked")]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("method", ["prepare", "update", "anticipate"])
+def test_bundles_reach_the_peers_while_the_estimator_computes(tmp_path: Path, method: str) -> None:
+    lab = Lab(simulated(robots=2, steps=16, sensors=("range",)), tmp_path)
+    agent = lab.start("r1")
+    peer = lab.start("r2")
+    standby = Standby()
+    agent._estimator._computing = standby.computing
+    lab.run(3.0)
+    schedule = Schedule(agent)
+    was_served = threading.Event()
+    team = agent._estimator._team
+
+    def serve() -> None:
+        lab.air.now = 5.05
+        for measurement in lab.due_measurements("r1"):
+            agent.take(measurement)
+        schedule.exchange(lab.air.now)
+        was_served.set()
+
+    def compute_for_long(*arguments: float) -> object:
+        assert was_served.wait(60.0)
+        return getattr(Team, method)(team, *arguments)
+
+    setattr(team, method, compute_for_long)
+    with standby.serving(serve):
+        if method == "anticipate":
+            agent.use_idle_time()
+        else:
+            lab.reports["r1"].append(agent.step(3.5, parts=True))
+    peer.poll(5.05)
+    assert peer._newest_cuts == {"r1": 5.0}
+    lab.run(8.0)
+    lab.stop("r1")
+    lab.stop("r2")
+    replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
+    assert replayed == [report.peers for report in lab.reports["r1"]]
+
+
+def test_an_agent_that_keeps_skipping_updates_says_so_once(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:
+    agent = bench.agents["r1"]
+    schedule = Schedule(agent)
+    event_log = EventLog()
+    flags = []
+    for k in range(4):
+        drive(bench, 3.0 + 2 * k, 5.0 + 2 * k)
+        bench.air.now = now = 5.2 + 2 * k
+        bench.agents["r2"].publish_due(now, now, max_delay=1.0)
+        while (report := schedule.work(now)) is None:
+            continue
+        assert report.peers["r2"].status is Status.TRACKED
+        event_log.report_load(report, agent.team, predict_rate=0.0)
+        flags.append(report.overloaded)
+    assert flags == [False, False, True, True]
+    (record,) = caplog.records
+    assert record.levelno == logging.WARNING
+    assert "overloaded" in record.getMessage()
+    assert record.fields["settings_that_help"] == ["substep: 0.1", "period: 1", "ranging: {thinning: 0.25}"]
+
+
+def test_an_overload_ends_once_no_update_is_skipped() -> None:
+    check = OverloadCheck()
+    for skipped in (*[2] * 3, *[0] * (JUDGED_UPDATES - 1)):
+        check.note_update(skipped)
+    assert check.is_overloaded
+    check.note_update(0)
+    assert not check.is_overloaded
+
+
+def test_settings_that_are_in_use_are_not_suggested(tmp_path: Path) -> None:
+    team = Bench(tmp_path).team("robots: [a, b, c, d, e, f, g]\nsubstep: 0.1\nperiod: 1\nranging: {thinning: 0.5}")
+    assert suggest_relief(team, predict_rate=50.0) == ["a lower --predict-rate", "neighbourhood: 6"]
+    small = replace(team, configuration=replace(team.configuration, neighbourhood=5))
+    assert suggest_relief(small, predict_rate=0.0) == []
