@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 from math import cos, sin
+from typing import cast
 
 import numpy as np
 
@@ -45,6 +46,9 @@ MOST_CLOCK_SAMPLES = 64
 
 CONTIGUOUS_S = 1e-6
 """Two odometry rows are contiguous if the gap between them is at most this many seconds."""
+
+SHORTEST_PART_S = 1e-4
+"""Odometry is not split into parts that are shorter than this many seconds."""
 
 FIX_MEMORY_S = 5.0
 """Sent fixes are remembered this long, so that no others of the same second follow."""
@@ -164,7 +168,7 @@ class Bundler:
         odometry: list[OdometryRow] = []
         others: list[Measurement] = []
         waiting, self._waiting = self._waiting, []
-        for row in waiting:
+        for row in self._split_at(waiting, now):
             if known_at(row) > now:
                 self._waiting.append(row)
             elif not isinstance(row, OdometryRow):
@@ -177,6 +181,17 @@ class Bundler:
         while self._gyro.breaks:
             self.note_kidnapping(self._gyro.breaks.pop())
         return [*fused, *others]
+
+    def _split_at(self, rows: Iterable[Measurement], now: float) -> Iterator[Measurement]:
+        """Yield the measurements, with the odometry that spans ``now`` in two parts if it is composed anyway.
+
+        The bundle then covers its whole period. Otherwise every tracker repeats that period when the rest arrives.
+        """
+        for row in rows:
+            if isinstance(row, OdometryRow) and row.start < now < row.end < row.start + self._substep:
+                yield from split_row(row, now)
+            else:
+                yield row
 
     def _thinned(self, rows: Sequence[Measurement]) -> list[Measurement]:
         """Return the measurements without those that the estimator's rate limit would discard anyway."""
@@ -270,6 +285,29 @@ def _in_epoch(row: OdometryRow, epoch: int) -> OdometryRow:
     if type(row) is Odometry:  # This is the most frequent row, and ``replace`` takes three times as long.
         return Odometry(row.robot, row.start, row.end, row.v, row.omega, epoch, row.gyro_aided)
     return replace(row, epoch=epoch)
+
+
+def split_row(row: OdometryRow, stamp: float) -> tuple[OdometryRow, ...]:
+    """Return the parts of an odometry measurement before and after ``stamp`` seconds, assuming a constant twist.
+
+    A stated covariance is divided in proportion to time. The measurement stays whole if a part would be too small.
+    """
+    if min(stamp - row.start, row.end - stamp) < SHORTEST_PART_S:
+        return (row,)
+    try:
+        return _part_of(row, row.start, stamp), _part_of(row, stamp, row.end)
+    except MeasurementError:  # A share of the covariance is below the smallest variance.
+        return (row,)
+
+
+def _part_of(row: OdometryRow, start: float, end: float) -> OdometryRow:
+    if isinstance(row, Odometry):
+        return replace(row, start=start, end=end)
+    share = (end - start) / (row.end - row.start)
+    vx, vy, omega = se2.log((row.dx, row.dy, row.dtheta)).tolist()
+    dx, dy, dtheta = se2.arc((vx, vy, omega), share)
+    covariance = row.covariance and cast(Covariance, tuple(share * value for value in row.covariance))
+    return replace(row, start=start, end=end, dx=dx, dy=dy, dtheta=dtheta, covariance=covariance)
 
 
 def merge_rows(rows: Sequence[OdometryRow], substep: float) -> list[OdometryRow]:

@@ -27,6 +27,7 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import segment_epoch
 from dgorl.protocol.bundles.bundler import CLOCK_SAMPLE_INTERVAL_S, MOST_CLOCK_SAMPLES, Bundler, merge_rows
 from dgorl.protocol.bundles.wire import LIMITS, open_sealed, seal
+from dgorl.sensing.rest import motion_of
 from tests.unit.protocol.bundles.test_bundles import COVARIANCE, KEYS, ROSTER
 
 
@@ -198,3 +199,34 @@ def test_composed_odometry_gives_the_same_trajectory() -> None:
     for (frame, pose), (other, same) in zip(*result, strict=True):
         assert frame == other
         assert np.allclose(pose, same, atol=1e-9)
+
+
+@pytest.mark.parametrize(
+    "row", [step(0.49, 0.53), Displacement("r1", 0.49, 0.53, 0.02, 0.01, 0.3, (4e-4, 0.0, 0.0, 4e-4, 0.0, 4e-4))]
+)
+def test_fast_odometry_is_split_at_the_end_of_a_period(row: Odometry | Displacement) -> None:
+    packer = bundler(substep=0.1)
+    packer.add(row)
+    (first,), (second,) = (packer.cut(now)[0].odometry for now in (0.5, 1.0))
+    assert (first.start, first.end, second.start, second.end) == (0.49, 0.5, 0.5, 0.53)
+    assert se2.compose(motion_of(first), motion_of(second)) == pytest.approx(motion_of(row), abs=1e-12)
+    assert motion_of(first)[2] == pytest.approx(motion_of(row)[2] / 4)
+    if isinstance(row, Displacement):
+        assert (first.covariance[0], second.covariance[0]) == pytest.approx((1e-4, 3e-4))
+
+
+@pytest.mark.parametrize(
+    ("row", "substep"),
+    [
+        (step(0.49, 0.51), 0.0),
+        (step(0.4, 0.6), 0.1),
+        (step(0.5 - 1e-7, 0.52), 0.1),
+        (Displacement("r1", 0.49, 0.51, 0.01, 0.0, 0.0, (1e-12, 0.0, 0.0, 1e-12, 0.0, 1e-12)), 0.1),
+    ],
+    ids=["no substep", "slow odometry", "tiny part", "tiny covariance"],
+)
+def test_other_odometry_waits_whole_for_the_next_bundle(row: Odometry | Displacement, substep: float) -> None:
+    packer = bundler(substep=substep)
+    packer.add(row)
+    assert packer.cut(0.5) == ()
+    assert packer.cut(1.0)[0].odometry == (replace(row, epoch=segment_epoch(9, 0)),)
