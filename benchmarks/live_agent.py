@@ -85,7 +85,7 @@ class _Scheduler:
             if report is not None:
                 answer.updates.append((report.stamp, start))
                 answer.peak_mb = peak_rss_mb()
-            start = max(start, self._schedule.find_next_work(start))
+            start = max(start, self._schedule.next_work)
         return answer
 
 

@@ -13,7 +13,7 @@ import pytest
 from dgorl import Status, Team
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_relief
-from dgorl.live.agent.schedule import PEER_WAIT_S, SENSOR_WAIT_S, Schedule
+from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.logs import formats
@@ -48,26 +48,14 @@ def work(bench: Bench, schedule: Schedule, now: float) -> Report | None:
     return schedule.work(now)
 
 
-def test_an_update_waits_for_late_sensors_and_then_for_the_peers(bench: Bench) -> None:
-    first, second = map(Schedule, bench.agents.values())
-    assert work(bench, first, 3.51) is None
-    assert first.find_next_work(3.51) == 3.5 + SENSOR_WAIT_S
-    drive(bench, 3.0, 3.5)
-    assert work(bench, first, 3.55) is None
-    assert work(bench, second, 3.56).stamp == 3.5
-    assert work(bench, first, 3.57).stamp == 3.5
-    update = contents(bench.folder / "r1.journal").runs[-1].ticks[-1]
-    ends = {bundle.robot: bundle.odometry[-1].end for bundle in update.bundles}
-    assert ends == {"r1": 3.5, "r2": 3.5}
-
-
-def test_a_silent_peer_delays_only_one_update_and_that_briefly(bench: Bench) -> None:
+def test_an_update_waits_for_late_sensors(bench: Bench) -> None:
     schedule = Schedule(bench.agents["r1"])
-    drive(bench, 3.0, 4.0)
-    assert work(bench, schedule, 3.59) is None
-    assert schedule.find_next_work(3.59) == 3.5 + PEER_WAIT_S
-    assert work(bench, schedule, 3.5 + PEER_WAIT_S).stamp == 3.5
-    assert work(bench, schedule, 4.05).stamp == 4.0
+    assert work(bench, schedule, 3.51) is None
+    assert schedule.next_work == 3.5 + SENSOR_WAIT_S
+    drive(bench, 3.0, 3.5)
+    assert work(bench, schedule, schedule.next_work).stamp == 3.5
+    update = contents(bench.folder / "r1.journal").runs[-1].ticks[-1]
+    assert [bundle.odometry[-1].end for bundle in update.bundles if bundle.robot == "r1"] == [3.5]
 
 
 def test_delayed_updates_have_the_robots_own_odometry(bench: Bench) -> None:
@@ -93,7 +81,7 @@ def test_bundles_reach_the_peers_while_the_estimator_computes(tmp_path: Path, me
     team = agent._estimator._team
 
     def serve() -> None:
-        lab.air.now = 5.05
+        lab.air.now = 5.1
         for measurement in lab.due_measurements("r1"):
             agent.take(measurement)
         schedule.exchange(lab.air.now)
@@ -109,8 +97,10 @@ def test_bundles_reach_the_peers_while_the_estimator_computes(tmp_path: Path, me
             agent.use_idle_time()
         else:
             lab.reports["r1"].append(agent.step(3.5, parts=True))
-    peer.poll(5.05)
-    assert peer._newest_cuts == {"r1": 5.0}
+    peer.poll(5.1)
+    peer.journal.flush()
+    received = contents(peer.journal.path).bundles.values()
+    assert max(bundle.cut for bundle in received if bundle.robot == "r1") == 5.0
     lab.run(8.0)
     lab.stop("r1")
     lab.stop("r2")

@@ -94,8 +94,6 @@ class Agent:
         self._signer, self._wire_bytes = signer, wire_bytes
         self._computing = computing
         self._overload = OverloadCheck()
-        self._newest_cuts: dict[str, float] = {}
-        """The creation time of each peer's newest bundle, in seconds on its clock."""
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
         self._upgrades = UpgradeCheck()
@@ -280,15 +278,6 @@ class Agent:
     def due(self) -> float:
         """The time of the next update in seconds, or minus infinity while an update is partly computed."""
         return -inf if self._update_stamp is not None else (self._update_index + 1) * self.team.configuration.period
-
-    @property
-    def awaits_peers(self) -> bool:
-        """Whether a peer's bundle for the next update is missing, although the one before it has arrived."""
-        configuration = self.team.configuration
-        if configuration.clock != "shared" or configuration.distribution != "gossip":
-            return False
-        due = self.due
-        return any(due - 1.5 * configuration.period < cut < due for cut in self._newest_cuts.values())
 
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
@@ -521,8 +510,6 @@ class Agent:
         self._last_message = max(self._last_message, message.at)
         reaction = self._gossip.receive(message.channel, message.sender, message.payload, message.at)
         for sealed in reaction.new:
-            robot = sealed.bundle.robot
-            self._newest_cuts[robot] = max(sealed.bundle.cut, self._newest_cuts.get(robot, -inf))
             self.journal.receive(sealed)
             self._sensors.note(sealed, message.at)
             self._estimator.offer(sealed)

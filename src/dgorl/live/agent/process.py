@@ -295,8 +295,7 @@ class _Process:
                 self.event_log.check(agent)
                 if self.interfaces.watched and time.monotonic() >= self._network_at:
                     self._check_interfaces(self.network)
-                now = self.now()
-                time.sleep(min(poll_s, max(schedule.find_next_work(now) - now, 0.0) / self.rate))
+                time.sleep(min(poll_s, max(schedule.next_work - self.now(), 0.0) / self.rate))
         self._take_lines(agent)
         self._predictions.close()
         last = min(self.now(), end)
