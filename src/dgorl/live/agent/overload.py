@@ -6,7 +6,7 @@ from collections import deque
 
 from dgorl.live.team_file import TeamFile
 
-JUDGED_UPDATES, LEAST_SKIPS = 40, 3
+JUDGED_UPDATES, LEAST_SKIPS = 20, 3
 """An agent is overloaded once this many of its latest updates followed a skipped one, and until none of them did.
 
 A single gap is no overload, because a restart or a suspension causes one too.
