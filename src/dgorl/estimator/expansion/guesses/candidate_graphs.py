@@ -153,7 +153,7 @@ def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
     rows = [int(np.argmax(graph.body[graph.newest] == b)) for b in range(shapes.size)]
     pick = (3 * np.array(rows)[:, None] + np.arange(3)).ravel()
     values, vectors = np.linalg.eigh(best.covariance[0][np.ix_(pick, pick)])
-    normal = np.reshape([rng.gauss() for _ in range(count * len(pick))], (count, len(pick)))
+    normal = np.reshape([rng.gauss(0.0, 1.0) for _ in range(count * len(pick))], (count, len(pick)))
     draws = normal * 2.0 * np.sqrt(np.maximum(values, 0.0)) @ vectors.T
     newest = best.poses[0][graph.newest[rows]]
     moved = se2.compose(newest, draws.reshape(count, shapes.size, 3))
