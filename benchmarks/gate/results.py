@@ -39,8 +39,7 @@ def measure(team: GateTeam) -> Result:
     try:
         result = _score_tracker(team) if team.initial == TRACKER else _score_pairs(_replay(team))
     except Exception as error:
-        error.add_note(f"This happened in the team {team.name}.")
-        raise
+        raise RuntimeError(f"The team {team.name} has failed.") from error
     return Result(*(round(value, DECIMALS) for value in result))
 
 
