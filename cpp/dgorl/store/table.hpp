@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <deque>
 #include <map>
 #include <string>
 #include <unordered_map>
@@ -41,13 +42,13 @@ struct Measurement {
 
 class Table {
  public:
-  using Iterator = std::vector<Measurement>::const_iterator;
+  using Iterator = std::deque<Measurement>::const_iterator;
 
   explicit Table(LinkModel model = LinkModel::kIndependent) : model_(model) {}
 
   LinkModel model() const { return model_; }
   std::size_t link_count() const { return links_.size(); }
-  const std::vector<Measurement>& rows() const { return rows_; }
+  const std::deque<Measurement>& rows() const { return rows_; }
   // Returns the range of rows with low <= stamp <= high.
   std::pair<Iterator, Iterator> between(double low, double high) const;
 
@@ -82,7 +83,8 @@ class Table {
   std::map<std::array<int, 4>, int> link_numbers_;  // keyed by the robots and antennas of both ends
   std::vector<int> invalid_;                        // links that must be filtered again
 
-  std::vector<Measurement> rows_;
+  // This is the largest part of an agent's memory, and a vector would need it twice while it grows.
+  std::deque<Measurement> rows_;
   std::vector<std::size_t> unassigned_;  // ascending indices of the rows that lack a segment
   std::vector<std::string> names_;
   std::unordered_map<std::string, int> numbers_;
