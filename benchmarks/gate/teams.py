@@ -176,8 +176,7 @@ def _column(number: int) -> Log:
     speed = 3.0 + number % 4
     gyro = {"gyro": True, "gyro_rate": 8.0, "gyro_bias": 0.001}
     motion = {"route": "road", "speed": speed, "spacing": 5.0 + 2.0 * speed, "comm_range": 60.0}
-    log = _drive_straight(number, period=0.125, odometry_type="ackermann", odometry_noise=0.4, **motion, **gyro)
-    return replace(log, configuration={**log.configuration, "motion": {"maximum_speed": 1.2 * speed}})
+    return _drive_straight(number, period=0.125, odometry_type="ackermann", odometry_noise=0.4, **motion, **gyro)
 
 
 def _lanes(number: int) -> Log:

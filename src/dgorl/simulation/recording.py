@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from dgorl.configuration import Motion
 from dgorl.errors import expect
 from dgorl.logs.log import Log, attribute_to_robot, in_order
 from dgorl.logs.truth import stationary_truth
@@ -26,6 +27,9 @@ from dgorl.simulation.sensors import relative_poses, scalar_measurements, tag_ra
 from dgorl.simulation.shifts import off_times
 from dgorl.simulation.terrain import Landscape
 from dgorl.simulation.world import Trajectories, move
+
+ROAD_SPEED_MARGIN = 1.2
+"""A log of fast vehicles on a road declares this many times their speed as their top speed."""
 
 
 def simulate(scenario: Scenario) -> Log:
@@ -128,6 +132,8 @@ def _configuration(scenario: Scenario) -> dict[str, Any]:
     types |= dict.fromkeys(scenario.tags, "none")
     declared |= {"odometry": types} if types else {}
     declared |= _exact_calibration(scenario)
+    if scenario.route == "road" and (top_speed := ROAD_SPEED_MARGIN * scenario.speed) > Motion.maximum_speed:
+        declared["motion"] = {**declared.get("motion", {}), "maximum_speed": top_speed}
     if "rssi" not in scenario.sensors or not scenario.declare_radio:
         return declared
     radio = radio_of(scenario)

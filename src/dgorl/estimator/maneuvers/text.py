@@ -18,7 +18,7 @@ def describe(maneuvers: Mapping[str, Maneuver], robots: Iterable[str]) -> str:
     own = {name: maneuvers[name] for name in robots if name in maneuvers}
     parts = [f"{name}: {_words(maneuver)}" for name, maneuver in own.items()]
     if any(isinstance(maneuver, Blocked) for maneuver in own.values()):
-        parts.append("the robots are too close to drive, so move them apart")
+        parts.append("the robots are too close to drive, or too fast for their distance; slow down or move them apart")
     return "; ".join(parts)
 
 
