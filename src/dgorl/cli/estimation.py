@@ -94,7 +94,11 @@ class EstimationOptions:
 
     def read_site_map(self) -> SiteMap | None:
         """Return the picture of the site, if one was given. Raises DgorlError if it cannot be read."""
-        return None if self.site_map is None else read_site_map(self.site_map)
+        if self.site_map is None:
+            return None
+        if self.no_report and not self.live:
+            raise ConfigurationError("command line: nothing would draw --site-map; remove --no-report, or add --live")
+        return read_site_map(self.site_map)
 
     def apply_to(self, log: Log) -> Log:
         """Return the log with only the selected measurements and with the selected ground truth."""

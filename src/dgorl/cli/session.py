@@ -48,7 +48,7 @@ from dgorl.logs.log import Log, measured_in
 from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.measurements import Fix
 from dgorl.plotting.figures import write_figures
-from dgorl.plotting.page.contents import Losses
+from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
 from dgorl.plotting.page.html import write_report
 from dgorl.plotting.page.site_map import SiteMap
 from dgorl.replay import Replay, Tick, replay
@@ -274,12 +274,10 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         if configuration.clock == "shared":
             records = with_tag_readings(records, shown_log.measurements, corrected)
-        if session.may_have_mistakes and session.estimator in OURS and _is_poor(records, configuration):
-            about["diagnosis"] = _diagnose(crop(session.log, session.span), configuration)
-        fixes = [m for m in log.measurements if isinstance(m, Fix)]
-        missing = describe_missing_world(records, configuration.status, fixes)
-        if missing and session.estimator in OURS:
-            about["no_world_pose"] = missing
+        if session.estimator in OURS:
+            about |= _explain_poor_results(session, log, records, configuration)
+        if session.site_map and not has_world_frame(records):
+            print_line(errors, UNUSED_SITE_MAP)
         with show_activity("writing results", errors):
             summary = output.write(
                 records, configuration, about, folder, count_recorded(shown_log.measurements), session.log.settings()
@@ -289,6 +287,17 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
                 shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
                 write_html_report(records, shown_summary, folder, errors, site_map=session.site_map)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
+
+
+def _explain_poor_results(session: Session, log: Log, records: Records, configuration: Configuration) -> dict[str, Any]:
+    """Return the summary's entries on likely mistakes and on missing world poses. ``log`` has its corrections."""
+    entries: dict[str, Any] = {}
+    if session.may_have_mistakes and _is_poor(records, configuration):
+        entries["diagnosis"] = _diagnose(crop(session.log, session.span), configuration)
+    fixes = [m for m in log.measurements if isinstance(m, Fix)]
+    if missing := describe_missing_world(records, configuration.status, fixes):
+        entries["no_world_pose"] = missing
+    return entries
 
 
 def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Path) -> tuple[Records, dict[str, Any]]:

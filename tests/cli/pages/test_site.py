@@ -95,3 +95,11 @@ def test_the_live_page_draws_the_site_map_only_in_the_world_frame(browser: Brows
         tab.wait_for_selector("#site td")
         assert tab.evaluate("() => live.map.picture.visible")
         assert tab.locator("#map-title").inner_text() == "Site"
+
+
+@pytest.mark.long
+def test_a_site_map_that_cannot_be_drawn_is_reported(dgorl: Dgorl, tmp_path: Path) -> None:
+    write_folder(simulate(Scenario(robots=2, steps=10, sensors=("range",))), tmp_path / "log")
+    command = "run", tmp_path / "log", "-o", tmp_path / "out", "--site-map", write_map(tmp_path, ROOM)
+    assert "the site map is not drawn" in dgorl(*command).stderr
+    assert "remove --no-report" in dgorl(*command, "--no-report").stderr

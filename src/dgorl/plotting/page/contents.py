@@ -35,6 +35,7 @@ MAX_CANDIDATES = 5
 MAX_SERIES = 40
 """The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
+UNUSED_SITE_MAP = "Warning: the site map is not drawn, because nothing has a world pose; add fixes or surveyed anchors."
 STATUS_DIGITS = {status: str(digit) for digit, status in enumerate(Status)}
 
 Losses = Sequence[tuple[float, Sequence[tuple[str, str, float]]]]
@@ -66,6 +67,9 @@ def contents(
     messages: dict[tuple[str, str], int] = {SILENCE_MESSAGE: 0}
     edges = records.links or [()] * len(records.formations)
     link_states: Sequence[Mapping[tuple[str, str], LinkState]] = records.link_states or [{}] * len(records.formations)
+    warnings = _list_warnings(summary)
+    if site_map and not has_world_frame(records):
+        warnings.append(UNUSED_SITE_MAP)
     return {
         "robots": robots,
         "colors": palette(robots),
@@ -74,7 +78,7 @@ def contents(
         "stride": stride,
         "zones": encode_zones(t),
         "incidents": sanitize(encode_incidents(summary, start, float(t[-1]))),
-        "warnings": sanitize(_list_warnings(summary)),
+        "warnings": sanitize(warnings),
         "reported": {ego: "".join("01"[row >= 0] for row in own.tolist()) for ego, own in rows.items()},
         "t": column(t - start),
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
@@ -100,6 +104,12 @@ def contents(
         "update_ms": {ego: column(_take(1e3 * seconds, rows[ego]), 2) for ego, seconds in records.tick_s.items()},
         "summary": sanitize(summary),
     }
+
+
+def has_world_frame(records: Records) -> bool:
+    """Return whether any estimate of a run is in the world frame."""
+    frames = (pose.frame for own in records.team_poses.values() for pose in own.values())
+    return WORLD in records.egos or WORLD in frames
 
 
 def _list_warnings(summary: Mapping[str, Any]) -> list[str]:

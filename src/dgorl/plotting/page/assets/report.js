@@ -6,7 +6,6 @@ const PLAYBACK_SECONDS = 40; // Playback starts at the lowest speed at which it 
 const MAX_TAG_LINKS = 40; // The chart has room for this many. links.csv lists all.
 const CHECKPOINT_LIFETIME_S = 10; // The links of a checkpoint stay on the map for at most this long.
 const MAX_LABELED_LINES = 8;
-const UNUSED_SITE_MAP = "Warning: the site map is not drawn, because no robot has a pose in the world frame; that needs fixes or surveyed anchors.";
 const GRAPH_TERMS = {
   rpmg: "RPMG (relative position measurement graph): one edge for each pair of robots that measured each other.",
   erpmg: "ERPMG (estimated RPMG): the edges of the RPMG on which at least one robot has moved. Only these help to locate a robot from ranges.",
@@ -100,8 +99,7 @@ class Report {
       : [counted(robots.length - this.tags.size, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
     $("about").textContent = [team, this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary, this.data.world_shares);
-    const hidesMap = this.data.site_map && !Object.values(this.data.views).some((view) => view.is_world_frame || view.world_pose);
-    showWarnings([...this.data.warnings, ...(hidesMap ? [UNUSED_SITE_MAP] : [])]);
+    showWarnings(this.data.warnings);
     $("world-section").hidden = !Object.keys(this.data.world_shares).length;
     showTrajectories(this.data.trajectories, this.data.colors);
     onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));

@@ -17,7 +17,7 @@ function siteMembers(views) {
     const pose = silence ? null : isWorld ? [0, 0, 0] : world_pose;
     if (!isWorld && hasPosition(pose)) {
       const radius = SIGMAS_95 * pose[3];
-      offer(ego, { rank: -1, pose, ellipse: [radius, radius, 0], status: "tracked", has_heading: true, source: "itself" });
+      offer(ego, { rank: -1, pose, ellipse: [radius, radius, 0], status: "tracked", has_heading: true, source: ego });
     } else if (!isWorld) offer(ego, unknown);
     for (const [name, peer] of Object.entries(peers)) {
       if (!hasPosition(pose) || !isLocated(peer.status)) offer(name, unknown);
@@ -77,7 +77,7 @@ class SiteView {
       return [fixed(pose?.[0], 2), fixed(pose?.[1], 2), fixed(heading, 0, "°"), fixed(ellipse?.[0], 2), source ?? "–"];
     };
     $("site").replaceChildren(
-      element("tr", {}, ...["", "x [m]", "y [m]", "heading", "95 % [m]", "from"].map((text) => element("th", {}, text))),
+      element("tr", {}, ...["", "x [m]", "y [m]", "heading", "95 % [m]", "estimated by"].map((text) => element("th", {}, text))),
       ...[...members].map(([name, member]) => element("tr", {}, element("th", {}, name), ...cells(member).map((text) => element("td", {}, text)))));
   }
 }
