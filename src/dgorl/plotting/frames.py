@@ -51,6 +51,12 @@ class TeamView:
     is_world_frame: bool = False
 
 
+def has_world_estimate(records: Records, ego: str) -> bool:
+    """Return whether the ego is the world or has ever estimated it, however uncertainly."""
+    world = records.pairs.get((ego, WORLD))
+    return ego == WORLD or (world is not None and bool(np.isfinite(world.pose).any()))
+
+
 def team_view(records: Records, ego: str, longest: float | None = None) -> TeamView:
     """Return the team as the robot ``ego`` estimated it in the last ``longest`` seconds of a run (default: 120).
 
@@ -70,7 +76,7 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
     }
     world = records.pairs.get((ego, WORLD))
     labels, is_body_frame = ("x [m]", "y [m]"), False
-    knows_world = world is not None and bool(np.isfinite(world.pose).any())
+    knows_world = has_world_estimate(records, ego)
     if ego == WORLD:
         ego_pose, note, known = np.zeros((len(t), 3)), "world frame", dict[str, Array]()
     elif world is not None and knows_world:
@@ -106,7 +112,7 @@ def team_view(records: Records, ego: str, longest: float | None = None) -> TeamV
         is_body_frame,
         unknown,
         tags,
-        is_world_frame=ego == WORLD or knows_world,
+        is_world_frame=knows_world,
     )
 
 

@@ -15,11 +15,14 @@ from dgorl import Fix, Scenario, se2, simulate
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.maps import check_maps
 from dgorl.estimate import Status
+from dgorl.evaluation.records import collect
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
+from dgorl.plotting.page.contents import has_world_frame
 from dgorl.plotting.page.server import served
 from dgorl.plotting.page.site_map import read_site_map
 from dgorl.plotting.page.snapshot import RobotView, snapshot
+from dgorl.replay import replay
 from tests.cli.pages.browser import opened
 from tests.cli.pages.test_live import peer_at
 from tests.support.commandline import Dgorl
@@ -103,3 +106,11 @@ def test_a_site_map_that_cannot_be_drawn_is_reported(dgorl: Dgorl, tmp_path: Pat
     command = "run", tmp_path / "log", "-o", tmp_path / "out", "--site-map", write_map(tmp_path, ROOM)
     assert "the site map is not drawn" in dgorl(*command).stderr
     assert "remove --no-report" in dgorl(*command, "--no-report").stderr
+
+
+@pytest.mark.long
+def test_a_site_map_is_drawn_under_a_world_pose_that_is_too_uncertain_to_publish() -> None:
+    log = simulate(Scenario(robots=2, steps=20, sensors=("range",), fixes=("map",)))
+    records = collect(replay(log, log.settings({"status": {"accuracy": 1e-4, "accuracy_per_metre": 1e-6}})), log.truth)
+    assert not any(pose.frame == "world" for own in records.team_poses.values() for pose in own.values())
+    assert has_world_frame(records)

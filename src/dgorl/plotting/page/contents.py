@@ -21,7 +21,7 @@ from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
-from dgorl.plotting.frames import team_view
+from dgorl.plotting.frames import has_world_estimate, team_view
 from dgorl.plotting.page.site_map import SiteMap
 from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
 from dgorl.plotting.sensors import panel_labels, parameter_series
@@ -109,7 +109,7 @@ def contents(
 def has_world_frame(records: Records) -> bool:
     """Return whether any estimate of a run is in the world frame."""
     frames = (pose.frame for own in records.team_poses.values() for pose in own.values())
-    return WORLD in records.egos or WORLD in frames
+    return WORLD in frames or any(has_world_estimate(records, ego) for ego in records.egos)
 
 
 def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
