@@ -96,7 +96,7 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
 }
 
 // Returns the sensors at both ends of a measurement. Two members of a formation get the same translation in
-// the derivatives, as in the prediction, and the same heading if theirs are alike. The noise of their
+// the derivatives, even in a bend, and the same heading if theirs are alike. The noise of their
 // odometry would otherwise shrink their speed scales, pass for a lever arm, and seem to show the formation's
 // rotation.
 std::array<SensorPose, 2> locate_ends(const Mixture& mixture, const Hypothesis& h, const SensorPlace& a,

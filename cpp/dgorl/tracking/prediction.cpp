@@ -27,7 +27,7 @@ constexpr double kSideways = 0.02;
 // A raised level also applies to this noise [m, rad] after one meter, so that it can correct a configured
 // zero.
 constexpr double kLeastNoise = 0.01;
-// The same for a gyro [rad] after one second. Its noise does not grow with the speed.
+// The same for a gyro [rad] after one second. It is chosen, and too small for some recorded gyros.
 constexpr double kLeastGyroNoise = 0.001;
 
 // Gives the robots whose velocities differ only by noise the same number in `h.formations`. Their `recent`
