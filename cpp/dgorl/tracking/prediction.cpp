@@ -27,8 +27,10 @@ constexpr double kSideways = 0.02;
 // A raised level also applies to this noise [m, rad] after one meter, so that it can correct a configured
 // zero.
 constexpr double kLeastNoise = 0.01;
-// The same for a gyro [rad] after one second. It is chosen, and too small for some recorded gyros.
+// The same for a gyro [rad] after one second. It is chosen.
 constexpr double kLeastGyroNoise = 0.001;
+// Tilt and timing add this share of the turn in each second. It is the median of five recorded Warthogs.
+constexpr double kGyroScaleNoise = 0.04;
 
 // Gives the robots whose velocities differ only by noise the same number in `h.formations`. Their `recent`
 // moves are in the common frame.
@@ -138,7 +140,9 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   }
   const Vector3 raised = (levels.array() - 1.0).max(0.0).matrix();
   Vector3 least = Vector3::Constant(square(kLeastNoise) * motion.head<2>().norm());
-  if (member.odometry_record.has_gyro) least.z() = square(kLeastGyroNoise) * step.sum.moving;
+  if (member.odometry_record.has_gyro)
+    least.z() =
+        square(kLeastGyroNoise) * step.sum.moving + square(kGyroScaleNoise * motion.z()) / step.duration;
   noise.diagonal() += least.cwiseProduct(raised.cwiseAbs2());
   if (const Wheels wheels = h.choices.wheels_of(number); wheels != Wheels::kRolling) {
     // Only wheels that spin shake a stalled robot.
