@@ -323,7 +323,7 @@ Tracker placed_by_fix(const Run& run, int member, bool has_heading, bool is_awai
   return Tracker(std::move(track));
 }
 
-nb::object faults_of(nb::handle residuals, std::size_t members) {
+nb::object faults_of(nb::handle residuals, std::size_t members, double fault_cost) {
   const Argument<double> rows("residuals", residuals, {kAny, 8});
   std::vector<std::pair<LinkKey, Innovation>> series;
   for (const double* row = rows.data(); row != rows.data() + 8 * rows.rows(); row += 8) {
@@ -335,13 +335,13 @@ nb::object faults_of(nb::handle residuals, std::size_t members) {
     }
     series.emplace_back(key, Innovation{row[4], row[5], 0.0, row[6], row[7], 0.0, false});
   }
-  return to_numpy(find_faults(series, members));
+  return to_numpy(find_faults(series, members, fault_cost));
 }
 
 }  // namespace
 
 void bind_tracking(nb::module_& m) {
-  m.def("find_faults", &faults_of, "residuals"_a, "members"_a);
+  m.def("find_faults", &faults_of, "residuals"_a, "members"_a, "fault_cost"_a);
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,
            "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0,

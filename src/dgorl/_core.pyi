@@ -772,7 +772,7 @@ class Tracker:
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""
 
-def find_faults(residuals: ArrayLike, members: int) -> _Array:
+def find_faults(residuals: ArrayLike, members: int, fault_cost: float) -> _Array:
     """Apply the tracker's fault tests to residuals, and return each member's onset of a fault, or infinity.
 
     Each of the rows (M, 8), in time order, holds a source, two members and a pair of antennas, which identify a link,

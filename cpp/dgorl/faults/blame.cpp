@@ -49,21 +49,23 @@ std::vector<Blame> blame_members(const LinkTests& links, const std::vector<char>
   return blames;
 }
 
-std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::vector<char>& is_aside) {
+std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::vector<char>& is_aside,
+                                 double fault_cost) {
   double most = 0.0;
   for (std::size_t k = 0; k < blames.size(); ++k)
     if (!is_aside[k]) most = std::max(most, blames[k].evidence);
   std::vector<int> suspects;
-  for (std::size_t k = 0; k < blames.size() && most + kFaultLogOdds > 0.0; ++k)
+  for (std::size_t k = 0; k < blames.size() && most > fault_cost; ++k)
     if (!is_aside[k] && blames[k].evidence > most - kTie) suspects.push_back(static_cast<int>(k));
   // Members whose evidence differs at all have further links, which get some time to tell them apart.
   const auto differs = [&](int k) { return blames[k].evidence != most; };
-  if (most + kPatience * kFaultLogOdds < 0.0 && std::any_of(suspects.begin(), suspects.end(), differs))
+  if (most < kPatience * fault_cost && std::any_of(suspects.begin(), suspects.end(), differs))
     suspects.clear();
   return suspects;
 }
 
-std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>>& series, std::size_t n) {
+std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>>& series, std::size_t n,
+                                double fault_cost) {
   std::map<LinkKey, LinkTest> tests;
   LinkTests links;
   std::vector<char> is_aside(n);
@@ -77,7 +79,10 @@ std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>
         keyframe_before(each[1].second.stamp) == keyframe_before(innovation.stamp))
       continue;
     const std::vector<Blame> blames = blame_members(links, is_aside, innovation.stamp);
-    for (const int k : select_suspects(blames, is_aside)) is_aside[k] = 1, onsets[k] = blames[k].onset;
+    for (const int k : select_suspects(blames, is_aside, fault_cost)) {
+      is_aside[k] = 1;
+      onsets[k] = blames[k].onset;
+    }
   }
   return onsets;
 }

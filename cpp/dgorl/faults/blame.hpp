@@ -7,8 +7,6 @@
 
 namespace dgorl {
 
-constexpr double kFaultLogOdds = -6.0;  // prior of a fault of one member at one time
-
 using LinkTests = std::vector<std::pair<LinkKey, const LinkTest*>>;
 
 struct Blame {
@@ -22,11 +20,14 @@ struct Blame {
 std::vector<Blame> blame_members(const LinkTests& links, const std::vector<char>& is_aside, double now);
 
 // Returns the member that best explains the failing links, together with those that explain them equally
-// well. The result is empty if no member that is still in use is probably faulty.
-std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::vector<char>& is_aside);
+// well. The result is empty if no member that is still in use is probably faulty. `fault_cost` is the
+// negative log prior of a fault.
+std::vector<int> select_suspects(const std::vector<Blame>& blames, const std::vector<char>& is_aside,
+                                 double fault_cost);
 
 // Applies the same tests to a time-ordered series of residuals or innovations of n members. Returns for each
 // member the onset [s] of its first fault, or infinity.
-std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>>& series, std::size_t n);
+std::vector<double> find_faults(const std::vector<std::pair<LinkKey, Innovation>>& series, std::size_t n,
+                                double fault_cost);
 
 }  // namespace dgorl

@@ -7,8 +7,9 @@
 namespace dgorl {
 namespace {
 
-// In this many keyframes, the other links of a member get their chance to object.
-constexpr int kConfirmations = 3;
+int count_confirmations(const Mixture& mixture) {
+  return static_cast<int>(mixture.model->statistics.confirming_keyframes);
+}
 
 // The evidence of one member's recent links on its position.
 struct Votes {
@@ -45,7 +46,7 @@ bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
 }  // namespace
 
 void switch_off(Mixture& mixture, int member) {
-  mixture.members[member].odometry_record.awaited = kConfirmations;
+  mixture.members[member].odometry_record.awaited = count_confirmations(mixture);
   const int bias = mixture.members[member].odometry[OdometryCalibration::kGyroBias];
   if (mixture.state_of(bias) == kNoState) return;
   for (Hypothesis& h : mixture.hypotheses)
@@ -55,7 +56,7 @@ void switch_off(Mixture& mixture, int member) {
 void place_by_fix(Mixture& mixture, int member, bool has_heading, bool is_awaited) {
   TrackedMember& placed = mixture.members[member];
   placed.fix_sources[has_heading].stamp = placed.stamp;
-  if (is_awaited) placed.odometry_record.awaited = kConfirmations;
+  if (is_awaited) placed.odometry_record.awaited = count_confirmations(mixture);
 }
 
 void confirm_restarted(Mixture& mixture, double since) {
@@ -64,7 +65,7 @@ void confirm_restarted(Mixture& mixture, double since) {
     if (awaited == 0) continue;
     const Votes votes = count_votes(mixture, member, since);
     if (!is_agreed(mixture, votes, since))
-      awaited = kConfirmations;
+      awaited = count_confirmations(mixture);
     else if (votes.is_fresh || mixture.members[member].is_fixed_since(since - kMeasuredWithin))
       --awaited;
   }

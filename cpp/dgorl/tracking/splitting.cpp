@@ -8,9 +8,8 @@ namespace {
 constexpr double kHeadingSigma = 0.4;       // of each part of an unknown heading [rad]
 constexpr int kResolvingKeyframes = 10;     // In this time, a robot drives far enough to rule out most parts.
 constexpr double kLeastHeadingOdds = -3.0;  // No heading gets lower log odds, because the tails are heavy.
-// The second-order term of a range, or of the path that a robot drives in kBendTime [s], may reach this
-// length [m].
-constexpr double kLargestBend = 0.05, kBendTime = 4.0;
+// The second-order term of a heading is that of the path which its robot drives in this time [s].
+constexpr double kBendTime = 4.0;
 constexpr std::size_t kSplitBudget = 4;  // With fewer hypotheses, most parts of a split would be dropped.
 
 struct Part {
@@ -62,7 +61,7 @@ bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double
 
 void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<double>& speeds, double now) {
   const Hypothesis& h = mixture.hypotheses[index];
-  Bend largest;
+  Bend largest(mixture);
   for (const TrackedLink& link : mixture.links) {
     if (link.sigma == 0.0 || now - link.stamp > kMeasuredWithin) continue;
     const int a = static_cast<int>(link.key[1]), b = static_cast<int>(link.key[2]);
@@ -81,7 +80,7 @@ void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<d
 
 }  // namespace
 
-Bend::Bend() : length_(kLargestBend) {}
+Bend::Bend(const Mixture& mixture) : length_(mixture.model->statistics.largest_bend_m) {}
 
 void Bend::consider(const Hypothesis& h, const LinearForm& direction, double radius) {
   const double length = h.gaussian.variance(direction) / (2.0 * std::max(radius, Range::kNearest));

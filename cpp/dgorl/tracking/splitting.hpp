@@ -13,7 +13,7 @@ constexpr double kSplitMargin = 5.0;  // Hypotheses that are further behind the 
 // The direction in which a hypothesis is furthest from linear, if its second-order term is too large.
 class Bend {
  public:
-  Bend();
+  explicit Bend(const Mixture& mixture);
   // Considers a direction in which an error e changes a length by e^2 / (2 `radius`).
   void consider(const Hypothesis& h, const LinearForm& direction, double radius);
   // Splits the hypothesis with this index, unless it is narrow enough.

@@ -366,7 +366,7 @@ void Tag::split() {
   for (std::size_t k = 0, count = mixture_.hypotheses.size(); k < count; ++k) {
     const Hypothesis& h = mixture_.hypotheses[k];
     if (h.weight < least) continue;
-    Bend largest;
+    Bend largest(mixture_);
     for (const Sighting& each : newest_) {
       const Vector2 apart = h.position(kTag) - each.sensor.position(),
                     side = quarter_turn(apart).normalized();

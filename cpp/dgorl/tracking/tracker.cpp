@@ -253,8 +253,9 @@ void add_kidnappings(const Track& track, Poses& poses) {
   }
   for (int k = 0; k < mixture.size(); ++k) {
     if (is_confirmed[k] || largest[k] == 0.0 || mixture.members[k].is_beacon) continue;
-    const double share = 1.0 / (1.0 + std::exp(-mixture.model->statistics.tempering *
-                                               (blame(track, h)[k].evidence + kFaultLogOdds)));
+    const FilterStatistics& statistics = mixture.model->statistics;
+    const double log_odds = blame(track, h)[k].evidence - statistics.fault_cost;
+    const double share = 1.0 / (1.0 + std::exp(-statistics.tempering * log_odds));
     poses.covariance.diagonal().segment<2>(3 * k).array() += share * square(largest[k]);
   }
 }
@@ -275,13 +276,14 @@ void excuse_accidents(const Track& track, std::vector<Blame>& blames) {
 bool update_suspects(Track& track) {
   const Mixture& mixture = track.mixture;
   const double now = track.stamp;
+  const double fault_cost = mixture.model->statistics.fault_cost;
   const std::vector<char> is_aside = find_aside(track);
   std::vector<Blame> blames = blame(track, mixture.best());
-  if (!select_suspects(blames, is_aside).empty()) excuse_accidents(track, blames);
+  if (!select_suspects(blames, is_aside, fault_cost).empty()) excuse_accidents(track, blames);
   for (int k = 0; k < mixture.size(); ++k)
     if (is_aside[k] && now > track.aside[k].detected && blames[k].fits) track.aside[k].until = now;
   bool is_unchanged = true;
-  for (const int k : select_suspects(blames, is_aside)) {
+  for (const int k : select_suspects(blames, is_aside, fault_cost)) {
     Aside& aside = track.aside[k];
     if (now <= aside.detected && aside.since < INFINITY) continue;  // An earlier pass has decided this.
     aside = {std::min(aside.since, blames[k].onset), now};

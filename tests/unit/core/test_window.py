@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl import _core
+from dgorl.estimator.tracking.statistics import STATISTICS
 from tests.support.tracker import side_by_side
 
 VALUES = st.sampled_from([1.0, 1.5, 2.0])
@@ -50,7 +51,7 @@ def test_a_table_is_a_sorted_list(steps) -> None:
     ("call", "message"),
     [
         (lambda: side_by_side().add_link((0, 2), (0.0, 0.0), (1.0, 0.0, 0.0), np.eye(3), True), "index out of range"),
-        (lambda: _core.find_faults(np.full((1, 8), 2.0), 2), "residuals: index out of range"),
+        (lambda: _core.find_faults(np.full((1, 8), 2.0), 2, 6.0), "residuals: index out of range"),
         (
             lambda: side_by_side().add_measurements(_core.Table(), "feet", 1.0, 0, 1.0, 1.0, NO_CORRECTIONS),
             "factor: must be",
@@ -78,6 +79,6 @@ def test_the_onset_of_a_fault_is_dated_before_its_first_bad_measurement():
     """From 10 s on, all ranges of member 2 are 3 m too short."""
     links = [(a, b) for a in range(4) for b in range(a + 1, 4)]
     rows = [(0, a, b, 0, k / 2, -30.0 * (2 in (a, b) and k >= 20), 10.0, 0.1) for k in range(40) for a, b in links]
-    onsets = _core.find_faults(np.array(rows), 4)
+    onsets = _core.find_faults(np.array(rows), 4, STATISTICS.filter.fault_cost)
     assert np.isfinite(onsets).tolist() == [False, False, True, False]
     assert 8.0 <= onsets[2] < 10.0

@@ -21,6 +21,7 @@ from dgorl.estimator.health.tuning import HEALTH
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
 
 Keys = frozenset[SegmentKey]
@@ -68,7 +69,8 @@ def find_faults(window: Window, poses: Array, now: float, bodies: Sequence[Group
         columns = np.broadcast_arrays(k, a, b, antennas, stamps, -residual, np.hypot(*jacobian[:, 3:5].T), share)
         rows.append(np.column_stack(columns)[(body[a] != body[b]) & (stamps > now - HEALTH.lookback_s)])
     series = np.concatenate(rows)
-    onsets = _core.find_faults(series[np.argsort(series[:, 4], kind="stable")], len(body))
+    ordered = series[np.argsort(series[:, 4], kind="stable")]
+    onsets = _core.find_faults(ordered, len(body), STATISTICS.filter.fault_cost)
     faulty = [bodies[k] for k in body[np.isfinite(onsets)]]
     faulty = list(bodies) if faulty and len(bodies) == 2 else faulty  # Of two that disagree, the smaller is blamed.
     return frozenset(key for keys in faulty if len(keys) == min(map(len, faulty)) for key in keys)

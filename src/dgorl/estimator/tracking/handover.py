@@ -78,11 +78,15 @@ def hand_over(
     oriented = orient_parked(replace(early, covariance=covariance), component, coarse)
     start = start_track(view, oriented, begin, earlier, stamp)
     track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
-    if excess_of(track.misfit) > allowed:
+    if _fits_worse(track, allowed):
         raise Undetermined("the innovations of the replay contradict the merged poses")
     if _has_strayed(track, component, new):
         raise Undetermined("the replay ends far from the merged poses")
     return track
+
+
+def _fits_worse(track: Track, allowed: float) -> bool:
+    return excess_of(track.misfit) > allowed
 
 
 def _has_strayed(track: Track, component: Component, new: Set[int]) -> bool:

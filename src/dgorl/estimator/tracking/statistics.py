@@ -280,6 +280,13 @@ class FilterStatistics:
     accident_memory_s: float = 30.0  # chosen
     """The tracker can revise an accident until this long after its end."""
 
+    fault_cost: float = 6.0  # chosen
+    """The cost of a fault of one robot at one time, which neither an obstacle nor an accident explains."""
+    confirming_keyframes: float = 3.0  # chosen
+    """After a restart or a first fix, the links of a robot get this many keyframes to object to its pose."""
+    largest_bend_m: float = 0.05  # chosen
+    """A Gaussian is split once the second-order term of a range or of a path exceeds this length."""
+
     short_shadowing_m: float = 1.5  # chosen
     long_shadowing_m: float = 5.0  # chosen
     """Shadowing decorrelates while both radios together travel one of these distances, which depends on the site."""
