@@ -22,7 +22,7 @@ import dgorl
 from benchmarks import tracker_alone
 from benchmarks.scoring import number, table
 from benchmarks.tracker_alone import Case, Result
-from dgorl.estimator.tracking.statistics import STATISTICS, TrackerStatistics
+from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.se2 import Array
 
 FITTED = (
@@ -161,7 +161,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         except AttributeError:
             is_positive = False
         if not is_positive:
-            parser.error(f"--values: {name} is no positive number in src/dgorl/estimator/tracking/statistics.py")
+            parser.error(f"--values: {name} is no positive number in src/dgorl/estimator/sensors/statistics.py")
     if given.runs < (least := max(8 * len(given.values), 4 * len(given.logs))) or given.jobs < 1 or given.seed < 0:
         parser.error(
             f"--runs must be at least {least} for these values and logs, --jobs at least 1, and --seed at least 0"

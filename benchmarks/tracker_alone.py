@@ -16,11 +16,11 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.sensors.statistics import TrackerStatistics
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import build_model, judge_sensors
-from dgorl.estimator.tracking.statistics import TrackerStatistics
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 from dgorl.localizer import Team

@@ -7,6 +7,7 @@
 
 #include "builder.hpp"
 #include "dgorl/faults/blame.hpp"
+#include "dgorl/links/nlos.hpp"
 #include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/restarts.hpp"
@@ -333,7 +334,7 @@ nb::object faults_of(nb::handle residuals, std::size_t members, double fault_cos
               "residuals: index out of range");
       key[k] = static_cast<std::int64_t>(row[k]);
     }
-    series.emplace_back(key, Innovation{row[4], row[5], 0.0, row[6], row[7], 0.0, false});
+    series.emplace_back(key, Innovation{row[4], row[5], 0.0, row[6], row[7], 0.0});
   }
   return to_numpy(find_faults(series, members, fault_cost));
 }
@@ -341,6 +342,8 @@ nb::object faults_of(nb::handle residuals, std::size_t members, double fault_cos
 }  // namespace
 
 void bind_tracking(nb::module_& m) {
+  m.attr("EXCESS_SIGMA_M") = kExcessSigma;
+  m.attr("BLOCKED_SHARE") = kBlockedShare;
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a, "fault_cost"_a);
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,

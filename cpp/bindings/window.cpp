@@ -177,11 +177,6 @@ nb::list discarded(const Window& window, std::size_t source, double since) {
   return out;
 }
 
-nb::tuple count_nlos(const Window& window, std::size_t source) {
-  const Measurements& r = window.measurements.at(source);
-  return nb::make_tuple(r.bursts, r.stamp.size() + r.discarded.size());
-}
-
 nb::tuple bodies(const Window& window, std::size_t source) {
   const Measurements& r = window.measurements.at(source);
   return nb::make_tuple(nb::make_tuple(to_numpy(r.a.body), to_numpy(r.a.twist)),
@@ -221,7 +216,6 @@ void bind_window(nb::module_& m) {
       .def("motion_derivatives", &motion_derivatives_of)
       .def("reported", &reported, "source"_a)
       .def("discarded", &discarded, "source"_a, "since"_a)
-      .def("count_nlos", &count_nlos, "source"_a)
       .def("bodies", &bodies, "source"_a)
       .def("propagate", &propagate_window, "poses"_a, "covariance"_a, "considered"_a.none(), "now"_a);
   nb::class_<Builder>(m, "Component")

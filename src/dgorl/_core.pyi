@@ -18,6 +18,14 @@ _Array = NDArray[np.float64]
 _Indices = NDArray[np.int64]
 _Reason = Literal["converged", "stalled", "max_iterations", "failed"]
 
+PARKED_SPEED: float
+TURN_RADIUS_M: float
+"""A motion is a standstill if its travel, with a turn counted at this radius, is slower than that speed in m/s."""
+EXCESS_SIGMA_M: float
+"""The standard deviation of the excess that an obstacle adds to a range."""
+BLOCKED_SHARE: float
+"""The share of the ranges that are blocked on a site about which nothing is known."""
+
 NONE: int
 HUBER: int
 CAUCHY: int
@@ -404,7 +412,7 @@ class Table:
 
     Each measurement is a tuple that begins with the timestamp, both robot names, the value, its standard deviation,
     both antenna indices and the probability of NLOS. The arguments ``low`` and ``high`` are inclusive timestamps in
-    seconds. ``link_model`` selects the filter for each radio link: 0 for none, 1 for NLOS bursts in ranges, and 2 for
+    seconds. ``link_model`` selects the filter for each radio link: 0 for none, 1 for stale or uneven ranges, and 2 for
     correlated RSSI shadowing.
     """
 
@@ -492,8 +500,6 @@ class Window:
         """Return the derivatives (M, 10, 3) of each odometry step by its robot's parameters that change the motion."""
     def reported(self, source: int) -> tuple[_Array, _Array]:
         """Return the measurements' keys (M, 6) for ``Component.leave_out``, and their probability of NLOS (M,)."""
-    def count_nlos(self, source: int) -> tuple[int, int]:
-        """Return how many measurements of table ``source`` were left out as NLOS bursts, and how many it has in all."""
     def propagate(
         self,
         poses: ArrayLike,

@@ -27,19 +27,19 @@ from dgorl.estimator.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.checkpoint_cache import CheckpointCache
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
-from dgorl.estimator.output.dead_reckoning import DeadReckoning, is_missing
+from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.lost_reference import Successions
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
-from dgorl.estimator.output.updates import Updates
 from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.saved.restoring import plan_restoration
 from dgorl.estimator.saved.saving import save_state
 from dgorl.estimator.saved.state import OutdatedFixes, SavedState
 from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.segments import is_missing
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import (
@@ -51,6 +51,7 @@ from dgorl.estimator.times import (
     checkpoints_from,
     measurements_from,
 )
+from dgorl.estimator.updates import Updates
 from dgorl.extreme_priors import explain_divergence
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, FramePose, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread

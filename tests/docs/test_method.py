@@ -6,7 +6,7 @@ import re
 from dataclasses import fields
 from math import ceil
 
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 from tests.docs.pages import ROOT
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl import Configuration, Odometry, Range, _core
+from dgorl.estimator.sensors.statistics import FilterStatistics
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.model import CoreParameter, CoreSource, Role
-from dgorl.estimator.tracking.statistics import FilterStatistics
 
 NO_PARAMETERS = Role(False, [-1] * 13, [-1])
 

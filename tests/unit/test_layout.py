@@ -26,6 +26,13 @@ LAYERS = """
 LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""
 
+ESTIMATOR = """
+    times sensors store recovery standstill optimization graph formation calibration expansion tracking life_cycle
+    admission fixes silence follower checkpoint removal evidence jumps calibrating following parting search neighborhood
+    saved pipeline checkpoint_cache arrivals output maneuvers updates
+""".split()  # noqa: SIM905
+"""The same order among the packages and modules of the estimator."""
+
 NOT_IN_AN_AGENT = tuple(
     f"dgorl.{name}"
     for name in (
@@ -69,6 +76,16 @@ def modules() -> dict[str, Path]:
 
 def test_layers_import_only_earlier_layers() -> None:
     upward = [f"{a} imports {b}" for a, path in modules().items() for b in imported(path) if layer(b) > layer(a)]
+    assert not upward
+
+
+def test_the_parts_of_the_estimator_import_only_earlier_parts() -> None:
+    def position(module: str) -> int:
+        package, _, rest = module.partition(".")
+        return ESTIMATOR.index(rest.partition(".")[0]) if package == "estimator" else -1
+
+    own = {name: path for name, path in modules().items() if name.startswith("estimator.")}
+    upward = [f"{a} imports {b}" for a, path in own.items() for b in imported(path) if position(b) > position(a)]
     assert not upward
 
 

@@ -11,8 +11,6 @@ constexpr double kLeastSamples = 5.0;  // Fewer measurements at a new level may 
 constexpr double kMaxJumpGap = 3.0;    // After a longer gap [s], a jump cannot be told from drift.
 // An upward jump is this much evidence for an obstacle, in log odds, and is forgotten within this time [s].
 constexpr double kOnsetEvidence = 4.0, kOnsetMemory = 30.0;
-// An excess is equally likely up to twice the typical one. Beyond that, it decays over this length [m].
-constexpr double kExcessTail = 0.5;
 // This share of predictions is wrong by three times their standard deviation, because odometry has heavy
 // tails.
 constexpr double kWideShare = 0.03;
@@ -45,10 +43,10 @@ double log_faulty(double excess, double variance, double per_metre) {
   return -std::log(kPi * scale * (1.0 + square(excess / scale)));
 }
 
-// The log density of an excess in NLOS.
+// The log density of an excess in NLOS. It is flat up to the largest usual one, and decays beyond that.
 double log_blocked(double excess, double variance, double per_metre) {
-  const double sigma = std::sqrt(variance), flat = 2.0 * kTypicalExcess * per_metre + sigma;
-  const double tail = kExcessTail * per_metre + sigma;
+  const double sigma = std::sqrt(variance), flat = kLargestUsualExcess * per_metre + sigma;
+  const double tail = kExcessSigma * per_metre + sigma;
   const double above_least = 0.5 * std::erfc((kLeastExcessSigmas - excess) / (std::sqrt(2.0) * sigma));
   return std::log(std::max(above_least, 1e-300) / (flat + tail)) - std::max(excess - flat, 0.0) / tail;
 }
@@ -66,7 +64,7 @@ void LinkTest::follow_level(const Innovation& v) {
   const double dt = std::max(v.stamp - stamp, 0.0), step = v.excess - level;
   if (dt > kMaxJumpGap) {
     level = v.excess, variance = 1.0, samples = 1.0;
-    onset = v.is_burst ? 1.0 : 0.0, last_step = drift = drift_variance = 0.0;
+    onset = last_step = drift = drift_variance = 0.0;
     return;
   }
   // Corrections and odometry noise change the prediction by about as much as they change its variance.
@@ -90,7 +88,6 @@ void LinkTest::follow_level(const Innovation& v) {
     level += gain * step, drift += gain * step, variance *= 1.0 - gain;
     if (samples < kLeastSamples) last_step += gain * step;
   }
-  if (v.is_burst) onset = 1.0;
   ++samples;
 }
 

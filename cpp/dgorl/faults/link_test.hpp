@@ -23,7 +23,6 @@ struct Innovation {
   double per_metre;       // change of the measurement with the distance
   double nlos_share;      // prior probability of NLOS, or zero if this kind of measurement is never blocked
   double radio_log_odds;  // evidence for NLOS from the radio itself
-  bool is_burst;          // whether the link filter has seen it jump up
   // The share of the odometry noise that is usual. The tracker can explain a fault by a sudden rise of that
   // noise.
   double usual_share = 1.0;

@@ -27,23 +27,22 @@ double Link::rewind() {
 }
 
 LinkResult Link::feed(LinkModel model, double stamp, double value, double sigma, bool is_reversed,
-                      const LinkMotion& motion) {
+                      double speed) {
   if (std::floor(stamp / kSnapshotInterval) > std::floor(state_.stamp / kSnapshotInterval))
     snapshots_.push_back({state_, stamp});
   const double dt = state_.count > 0.0 ? stamp - state_.stamp : 0.0;
   state_.stamp = stamp;
   state_.count += 1.0;
   LinkResult result;
-  if (model == LinkModel::kBursts) {
-    result.asymmetry =
-        static_cast<float>(state_.asymmetry.update(stamp, value, sigma, is_reversed, motion.speed));
-    result.labels = state_.ranges.update(dt, value - result.asymmetry, sigma, motion);
+  if (model == LinkModel::kRanges) {
+    result.asymmetry = static_cast<float>(state_.asymmetry.update(stamp, value, sigma, is_reversed, speed));
+    result.stale = state_.staleness.update(stamp, value - result.asymmetry, sigma, speed);
     return result;
   }
   // Whitening a series with correlation rho leaves each value (1 - rho) / (1 + rho) of its information on the
   // mean. A new link also provides one fully independent value. It is spread over the first measurements as
   // 0.6 / n^2, which sums to about 1.
-  const double step = dt * (motion.speed + kShadowingDistance / kShadowingTime);
+  const double step = dt * (speed + kShadowingDistance / kShadowingTime);
   state_.step += (step - state_.step) / std::clamp(state_.count - 1.0, 1.0, kAveraged);
   const double share =
       std::tanh(state_.step / (2.0 * kShadowingDistance)) + 0.6 / (state_.count * state_.count);

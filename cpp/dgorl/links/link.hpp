@@ -1,4 +1,4 @@
-// Filters the measurements of one radio link (a pair of antennas) over time. It labels NLOS and stale ranges,
+// Filters the measurements of one radio link (a pair of antennas) over time. It labels stale ranges,
 // and estimates how strongly successive RSSI values are correlated.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <limits>
 
 #include "dgorl/links/asymmetry.hpp"
-#include "dgorl/links/range_filter.hpp"
+#include "dgorl/links/staleness.hpp"
 
 namespace dgorl {
 
@@ -15,12 +15,13 @@ namespace dgorl {
 // too.
 constexpr double kShadowingDistance = 5.0, kShadowingTime = 60.0;
 
-// kIndependent uses no filter, kBursts detects NLOS bursts in ranges, and kShadowing models correlated RSSI.
-enum class LinkModel { kIndependent = 0, kBursts = 1, kShadowing = 2 };
+// kIndependent uses no filter, kRanges checks ranges that obstacles can block, and kShadowing models
+// correlated RSSI.
+enum class LinkModel { kIndependent = 0, kRanges = 1, kShadowing = 2 };
 
 // The result for one measurement. It depends only on the measurements of its link up to that one.
 struct LinkResult {
-  LinkLabels labels;
+  StaleLabels stale = 0;
   float correlated = 1.0F;  // number of measurements per independent sample of the shadowing
   float asymmetry = 0.0F;   // the error of a range that the opposite direction has with the opposite sign [m]
 };
@@ -35,9 +36,8 @@ class Link {
   double rewind();
   // Returns whether a measurement with this timestamp must be passed to feed() again.
   bool needs(double stamp) const { return stamp >= invalid_from_; }
-  // `is_reversed` tells the two directions of the link apart.
-  LinkResult feed(LinkModel model, double stamp, double value, double sigma, bool is_reversed,
-                  const LinkMotion& motion);
+  // `is_reversed` tells the two directions of the link apart. `speed` [m/s] is the sum of those of both ends.
+  LinkResult feed(LinkModel model, double stamp, double value, double sigma, bool is_reversed, double speed);
   void finish() { invalid_from_ = kNever; }
   // Drops the snapshots whose following measurements begin before this timestamp.
   void forget(double before);
@@ -47,7 +47,7 @@ class Link {
 
   struct State {
     double stamp = -kNever;
-    RangeFilter ranges;
+    Staleness staleness;
     Asymmetry asymmetry;
     double count = 0.0, step = 0.0;  // measurements so far, and the mean distance traveled between two [m]
   };

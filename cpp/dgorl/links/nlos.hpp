@@ -1,4 +1,5 @@
-// What an obstacle does to a range. The tracker takes the size of a new excess from its statistics instead.
+// What an obstacle does to a range. The tracker, its fault test and the link models of the graphs share
+// these.
 #pragma once
 
 #include <algorithm>
@@ -6,17 +7,23 @@
 
 namespace dgorl {
 
-constexpr double kTypicalExcess = 0.8;   // by how much a blocked range is too long [m]
+// The mean and the standard deviation of a new excess [m], by which a blocked range is too long. Behind one
+// to three racks and in a furnished flat, the measured excesses above kLeastExcess have medians of 0.4 to 0.6
+// m.
+constexpr double kTypicalExcess = 0.5, kExcessSigma = 0.5;
+constexpr double kLeastExcess = 0.2;  // A smaller excess [m] is a slow error.
+constexpr double kLargestUsualExcess = kTypicalExcess + 2.0 * kExcessSigma;
 constexpr double kBlockedScatter = 0.1;  // Blocked ranges have this much additional noise [m].
 constexpr double kExcessWalk = 0.1;      // its random walk [m/sqrt(s)]
 // A smaller excess, in standard deviations of the range, does no harm and does not count as NLOS.
 constexpr double kLeastExcessSigmas = 2.0;
 
-// The mean time [s] for which an obstacle blocks a moving link: one that passes, such as a person, and one
-// that stands, such as a rack. The burst filter finds the first kind, and the search's chain the second. The
-// tracker meets both, so it starts from the time between them, and learns that of its site up to a limit.
-// Without that limit, a wrong label would confirm itself.
-constexpr double kPassingTime = 3.0, kStandingTime = 15.0, kBlockedTime = 6.0, kLongestBlockedTime = 20.0;
+// The mean time [s] for which an obstacle that stands, such as a rack, blocks a moving link. The tracker also
+// meets those that pass, so it starts from a shorter time, and learns that of its site up to a limit. Without
+// that limit, a wrong label would confirm itself.
+constexpr double kStandingTime = 15.0, kBlockedTime = 6.0, kLongestBlockedTime = 20.0;
+constexpr double kClearTime = 42.0;  // the fitted mean time [s] for which a link stays clear
+constexpr double kBlockedShare = kStandingTime / (kClearTime + kStandingTime);  // on a site that is not known
 constexpr double kExcessJumpTime = 10.0;  // A blocked link meets another obstacle this often [s].
 
 // Returns the evidence for NLOS in the probability that a radio reports. Radios misjudge, so it is limited.

@@ -10,11 +10,11 @@ namespace dgorl {
 namespace {
 
 constexpr double kBlock = 1.0;          // [s]
-constexpr double kClearTime = 40.0;     // the mean duration of a line of sight [s]
 constexpr double kLastingError = 0.03;  // Multipath does not average out within a block [m].
-// A smaller excess [m] is not NLOS. Larger ones spread around the typical one by this much [m].
-constexpr double kLeastExcess = 0.3, kExcessSpread = 0.7;
-constexpr double kExcessTime = 5.0;  // The excess is drawn toward the typical one within this time [s].
+// A graph has no states for the slow error and the offset of a link, which together are this large [m]. They
+// must not pass for the least excess.
+constexpr double kUnmodeledError = 0.1;
+constexpr double kExcessTime = 5.0;     // The excess is drawn toward the typical one within this time [s].
 // The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
 constexpr double kBlockedInformation = 0.6;
 
@@ -45,7 +45,6 @@ int trimmed(int count) { return (count + 1) / 4; }  // at each end
 }  // namespace
 
 Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
-  constexpr double kShare = kStandingTime / (kClearTime + kStandingTime);
   std::iota(order_.begin(), order_.end(), 0);
   std::stable_sort(order_.begin(), order_.end(), [&](int a, int b) { return rows(a, 0) < rows(b, 0); });
   const auto name = [&](int k) {
@@ -58,7 +57,7 @@ Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
     const double dt =
         continues ? kBlock * std::max(name(first).second - name(first - 1).second, 1.0) : INFINITY;
     const double mixed = -std::expm1(-dt / kClearTime - dt / kStandingTime);
-    blocks_.push_back({first, end - first, dt, kShare * mixed, (1.0 - kShare) * mixed,
+    blocks_.push_back({first, end - first, dt, kBlockedShare * mixed, (1.0 - kBlockedShare) * mixed,
                        -std::expm1(-dt / kExcessJumpTime), std::exp(reported / (end - first))});
   }
 }
@@ -82,12 +81,11 @@ double Stretches::cost(const std::vector<RangeError>& errors, std::vector<Pull>*
     own.sigma = std::sqrt(variance + square(kLastingError));
     own.blocked_variance = square(own.sigma) + square(kBlockedScatter) / block.count;
 
-    const Student clear(own.excess, own.sigma), size(own.excess - kTypicalExcess, kExcessSpread);
-    const double least = std::max(kLeastExcess, kLeastExcessSigmas * own.sigma);
+    const Student clear(own.excess, own.sigma), size(own.excess - kTypicalExcess, kExcessSigma);
+    const double least = std::max(kLeastExcess + kUnmodeledError, kLeastExcessSigmas * own.sigma);
     const Student bound(std::min(own.excess - least, 0.0), own.sigma);
     // The bound cuts off about a quarter of the distribution of sizes.
-    const double blocked = block.reported * bound.shape(),
-                 fresh = size.shape() / (0.75 * kPi * kExcessSpread);
+    const double blocked = block.reported * bound.shape(), fresh = size.shape() / (0.75 * kPi * kExcessSigma);
     const double stays = last * (1.0 - block.ends),
                  enters = (1.0 - last) * block.begins + stays * block.jumps;
     own.probability[kClear] = (last * block.ends + (1.0 - last) * (1.0 - block.begins)) / (kPi * own.sigma);

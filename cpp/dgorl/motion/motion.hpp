@@ -64,11 +64,13 @@ struct OdometryRow {
   bool gyro;             // whether a gyro measured the turn
 };
 
-// Returns whether a motion (x, y, heading) in some seconds is too slow to change the errors of a radio link.
+// A slower robot [m/s] neither changes the errors of a radio link nor shows its heading.
+constexpr double kParkedSpeed = 0.02;
+constexpr double kTurnRadius = 0.3;  // A turn counts like the travel of a point at this distance [m].
+
+// Returns whether a motion (x, y, heading) in some seconds is a standstill.
 inline bool is_parked(const Vector3& motion, double seconds) {
-  constexpr double kSpeed = 0.02;  // [m/s]
-  constexpr double kRadius = 0.3;  // A turn counts like the travel of a point at this distance [m].
-  return motion.head<2>().norm() + kRadius * std::abs(motion.z()) < kSpeed * seconds;
+  return motion.head<2>().norm() + kTurnRadius * std::abs(motion.z()) < kParkedSpeed * seconds;
 }
 
 // Returns the newest keyframe at or before a timestamp.

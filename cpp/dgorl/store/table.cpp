@@ -4,21 +4,6 @@
 #include <tuple>
 
 namespace dgorl {
-namespace {
-
-// The ends are ordered by name, so that both directions of a link give the same result.
-LinkMotion motion_of(const End& first, const End& second) {
-  const auto speed = [](const End& end) { return end.twist.head<2>().norm(); };
-  const auto turning = [&](const End& end) { return speed(end) * std::abs(end.twist.z()); };
-  const auto single = [](double x) { return static_cast<float>(x); };
-  return {
-      single(speed(first) + speed(second)),
-      single(turning(first) + turning(second)),
-      {single(first.twist.x()), single(first.twist.y()), single(second.twist.x()), single(second.twist.y())}};
-}
-
-}  // namespace
-
 void End::assign_segment(const Trajectory* trajectory, double stamp) {
   if (trajectory == nullptr) return;
   // A timestamp on the boundary between two segments belongs to the newer one.
@@ -118,10 +103,9 @@ void Table::assign_segments(const std::vector<const Trajectory*>& trajectories) 
       if (end->segment < 0) end->assign_segment(trajectories[end->robot], row.stamp);
     if (!row.is_assigned()) unassigned_[left++] = k;
     if (row.link < 0 || !(row.is_assigned() || row.filtered)) continue;
-    const bool ordered = names_[row.a.robot] < names_[row.b.robot];
-    const LinkMotion motion = ordered ? motion_of(row.a, row.b) : motion_of(row.b, row.a);
-    if (row.is_assigned() && row.filtered && motion == row.motion) continue;
-    row.motion = motion;
+    const auto speed = static_cast<float>(row.a.twist.head<2>().norm() + row.b.twist.head<2>().norm());
+    if (row.is_assigned() && row.filtered && speed == row.speed) continue;
+    row.speed = speed;
     row.filtered = row.is_assigned();
     invalidate(row);
   }
@@ -153,7 +137,7 @@ void Table::filter_links() {
   for (std::size_t k = between(since, since).first - rows_.begin(); k < rows_.size(); ++k)
     if (Measurement& row = rows_[k]; row.filtered && links_[row.link].needs(row.stamp))
       row.result = links_[row.link].feed(model_, row.stamp, row.value, row.sigma,
-                                         names_[row.a.robot] > names_[row.b.robot], row.motion);
+                                         names_[row.a.robot] > names_[row.b.robot], row.speed);
   for (const int link : invalid_) links_[link].finish();
   invalid_.clear();
 }

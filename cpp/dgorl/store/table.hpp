@@ -33,8 +33,8 @@ struct Measurement {
   End a, b;
   double nlos = 0.5;      // the probability of NLOS that the radio reports
   int link = -1;          // index of its link in the table; -1 where no link model is used
-  bool filtered = false;  // whether the link filter has processed it, using `motion`
-  LinkMotion motion = {};
+  bool filtered = false;  // whether the link filter has processed it, using `speed`
+  float speed = 0.0F;     // the sum of the speeds of both ends [m/s]
   LinkResult result = {};
 
   bool is_assigned() const { return a.segment >= 0 && b.segment >= 0; }

@@ -26,16 +26,16 @@ constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s]
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
 
-// Returns the probability that an excess with this mean and variance exceeds `least` [m]. No obstacle
+// Returns the probability that an excess with this mean and variance exceeds the least one. No obstacle
 // shortens a range.
-double excess_probability(double mean, double variance, double least) {
-  return std::max(0.5 * std::erfc((least - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
+double excess_probability(double mean, double variance) {
+  return std::max(0.5 * std::erfc((kLeastExcess - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
                   1e-300);
 }
 
 // Returns how often per second a link leaves the clear or the blocked state.
-double change_rate(const FilterStatistics& statistics, const SourceBelief& belief, bool is_blocked) {
-  const double guess = is_blocked ? kBlockedTime : statistics.clear_time_s;
+double change_rate(const TrackerModel& model, const SourceBelief& belief, bool is_blocked) {
+  const double guess = is_blocked ? kBlockedTime : model.clear_time;
   const double rate =
       (belief.changes[is_blocked] + kFirstChanges) / (belief.seconds[is_blocked] + kFirstChanges * guess);
   return is_blocked ? std::max(rate, 1.0 / kLongestBlockedTime) : rate;
@@ -176,8 +176,7 @@ class Correction {
     if (is_parked()) keep_odds_of_modes(mixture_, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
-                          likeliest.kind == Branch::kContinues &&
-                              likeliest.error <= statistics_.excess_m + 2.0 * statistics_.excess_sigma_m};
+                          likeliest.kind == Branch::kContinues && likeliest.error <= kLargestUsualExcess};
     TrackedLink& link = mixture_.links[number_];
     link.stamp = z_.stamp;
     link.height = z_.height;
@@ -259,12 +258,12 @@ class Correction {
     const Expectation& e = parent.expected;
     const double unit =
         std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) + z_.added_variance);
-    const double onsets = change_rate(statistics_, belief, false);
-    const double blocked = std::min(onsets / (onsets + change_rate(statistics_, belief, true)), 0.5);
+    const double onsets = change_rate(*mixture_.model, belief, false);
+    const double blocked = std::min(onsets / (onsets + change_rate(*mixture_.model, belief, true)), 0.5);
     parent.unit = std::copysign(unit, e.per_metre);
     h.links[number_].test.observe(
         {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
-         e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds, z_.is_burst,
+         e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds,
          std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0))});
   }
 
@@ -279,10 +278,9 @@ class Correction {
         std::log(std::max(probability, 1e-12)) + log_student(b.innovation, b.variance, statistics_.freedom);
     if (!b.is_blocked) return b;
     const double gain = (shared + b.error_variance) / b.variance;
-    const double least = statistics_.least_excess_m;
-    const double after = excess_probability(b.error + gain * b.innovation,
-                                            b.error_variance - square(gain) * b.variance, least);
-    b.weight += std::log(after / excess_probability(b.error, b.error_variance, least)) +
+    const double after =
+        excess_probability(b.error + gain * b.innovation, b.error_variance - square(gain) * b.variance);
+    b.weight += std::log(after / excess_probability(b.error, b.error_variance)) +
                 z_.radio_log_odds * std::min(aged_ / statistics_.nlos_report_time_s, 1.0);
     return b;
   }
@@ -310,9 +308,10 @@ class Correction {
     }
     const double shared = state_ == kNoState ? 0.0 : parents_[k].gain[state_];
     if (model_.can_be_blocked) {
-      const double rates = change_rate(statistics_, belief, false) + change_rate(statistics_, belief, true);
+      const double rates =
+          change_rate(*mixture_.model, belief, false) + change_rate(*mixture_.model, belief, true);
       const double switches =
-          -std::expm1(-rates * gap_) * change_rate(statistics_, belief, link.is_blocked) / rates;
+          -std::expm1(-rates * gap_) * change_rate(*mixture_.model, belief, link.is_blocked) / rates;
       const double jumps =
           link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / kExcessJumpTime) : switches;
       const auto begins = [&](double mean, double sigma, double share) {
@@ -321,7 +320,7 @@ class Correction {
       const double partial = link.is_blocked ? statistics_.partial_jump_share : 0.0;
       const double large = statistics_.large_excess_share;
       out.push_back(std::max(
-          begins(statistics_.excess_m, statistics_.excess_sigma_m, (1.0 - partial) * (1.0 - large)),
+          begins(kTypicalExcess, kExcessSigma, (1.0 - partial) * (1.0 - large)),
           begins(statistics_.large_excess_m, statistics_.large_excess_sigma_m, (1.0 - partial) * large),
           is_less_likely));
       if (link.is_blocked) {
@@ -424,7 +423,7 @@ class Correction {
   // confirm the drift so far.
   bool hides_rotation(const Hypothesis& h) const {
     const int n = mixture_.size();
-    if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kDriving ||
+    if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kParkedSpeed ||
         z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
       return false;
     return h.gaussian.variance_of_sum(2, 3, n) > square(n * kLinearRotation);
@@ -529,7 +528,7 @@ void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {
     const Matrix3 covariance = innovation_covariance(h, axes);
     for (std::size_t k = 0; k < links.size(); ++k)
       h.links[links[k]].test.observe(
-          {z.link.stamp_b, axes[k].residual, covariance(k, k) - 1.0, axes[k].per_metre, 0.0, 0.0, false});
+          {z.link.stamp_b, axes[k].residual, covariance(k, k) - 1.0, axes[k].per_metre, 0.0, 0.0});
     if (!is_used) h.left_out.push_back(z.key);
     const Matrix3 root = covariance.llt().matrixL();
     const Vector3 residual(axes[0].residual, axes[1].residual, axes[2].residual);

@@ -271,7 +271,6 @@ struct Mixture {
 constexpr double kSameMode = 9.0, kDistinct = 25.0;
 constexpr double kUnknownHeading = 0.5;  // A heading with a larger variance [rad^2] is unknown.
 constexpr int kHeadings = 8;             // An unknown heading is split into this many hypotheses.
-constexpr double kDriving = 0.02;        // A slower robot [m/s] does not show its heading.
 
 // A hypothesis this far behind one with the same poses is dropped [nats].
 constexpr double kPruningAlike = 8.0;

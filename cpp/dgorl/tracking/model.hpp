@@ -1,9 +1,10 @@
 // What the tracker assumes about the sensors. Python supplies every value: see
-// estimator/tracking/statistics.py.
+// estimator/sensors/statistics.py.
 #pragma once
 
 #include <vector>
 
+#include "dgorl/links/nlos.hpp"
 #include "dgorl/se2.hpp"
 
 namespace dgorl {
@@ -16,9 +17,9 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(slow_time_s) X(link_offset_time_s) X(offset_freedom) X(white_noise_samples) X(slow_error_samples) \
   X(hidden_slow_factor) X(other_turn_scale_cost) X(fault_cost) X(confirming_keyframes) X(largest_bend_m) \
   X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
-  X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(clear_time_s) X(parked_aging) \
-  X(excess_m) X(excess_sigma_m) X(large_excess_share) X(large_excess_m) \
-  X(large_excess_sigma_m) X(least_excess_m) X(partial_jump_share) X(partial_jump_sigma_m) \
+  X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(parked_aging) \
+  X(large_excess_share) X(large_excess_m) \
+  X(large_excess_sigma_m) X(partial_jump_share) X(partial_jump_sigma_m) \
   X(clutter_excess) X(clutter_sigma) X(clutter_cost) X(clutter_time_s) \
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
@@ -88,8 +89,9 @@ struct TrackerModel {
   double jump_distance, jump_per_metre, jump_angle;
   // The probability that the ranges have the wrong scale if the wheels of all robots disagree with them.
   double wrong_scale_probability;
-  double tag_offset;      // the prior variance of the range offset between a member and a tag
-  double antenna_offset;  // that of the offset of each single antenna that measures a tag
+  double tag_offset;               // the prior variance of the range offset between a member and a tag
+  double antenna_offset;           // that of the offset of each single antenna that measures a tag
+  double clear_time = kClearTime;  // the first guess of the mean time [s] for which a link stays clear
 };
 
 }  // namespace dgorl

@@ -30,7 +30,6 @@ struct Observation {
   bool is_polar = false;  // whether the errors are arcs around the sensor, which do not change a range
   bool has_outliers = true;
   double radio_log_odds = 0.0;  // the radio's own evidence for NLOS
-  bool is_burst = false;        // see Innovation
   RowKey key = {};
 };
 

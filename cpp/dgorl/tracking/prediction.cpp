@@ -41,7 +41,7 @@ void find_formations(const Mixture& mixture, Hypothesis& h, const std::vector<Od
   group.resize(n);
   std::vector<double> noise(n);
   // A stationary robot shares no move, because that would seem to show its heading.
-  const auto is_driving = [&](int k) { return recent[k].norm() > kDriving * kMotionSpan; };
+  const auto is_driving = [&](int k) { return recent[k].norm() > kParkedSpeed * kMotionSpan; };
   for (int a = 0; a < n; ++a) {
     const double limit = square(kSignificant * std::max(h.noise_factors(mixture.members[a]).x(), 1.0));
     group[a] = a;

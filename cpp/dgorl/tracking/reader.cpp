@@ -71,7 +71,7 @@ void Reader::for_each_row(double from, double to, const Visit& visit) const {
     const auto [first, last] = component_.sources[source].table->between(std::nextafter(from, INFINITY), to);
     for (auto row = first; row != last; ++row)
       if (const int a = member_at(row->a), b = member_at(row->b);
-          a >= 0 && b >= 0 && !(row->result.labels.stale & 1U))
+          a >= 0 && b >= 0 && !(row->result.stale & 1U))
         visit(static_cast<int>(source), *row, a, b);
   }
 }
@@ -123,7 +123,7 @@ std::vector<double> Reader::inputs(double from, double to) const {
   }
   const auto add_row = [&](int source, const Measurement& row, int a, int b) {
     add(source, a, b, row.a.antenna, row.b.antenna, row.stamp, row.value, row.sigma, row.nlos,
-        row.result.asymmetry, row.result.labels.nlos & 1U);
+        row.result.asymmetry);
   };
   for_each_row(from, to, add_row);
   for_each_sighting(from, to, [&](int source, const Measurement& row, int member, int radio) {
@@ -175,7 +175,6 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
                 source.unit * row.sigma};
   z.has_outliers = source.kernel.type != KernelType::kNone;
   z.radio_log_odds = radio_log_odds(row.nlos);
-  z.is_burst = (row.result.labels.nlos & 1U) != 0;
   z.key = key_of(row, number);
   if (component_.is_left_out(z.key)) z.radio_log_odds += radio_log_odds(kLabelProbability);
   if (source.type == FactorType::kBearing || row.a.antenna == kOrigin) return z;

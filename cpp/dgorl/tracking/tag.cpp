@@ -39,7 +39,7 @@ std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, do
   if (has_several_antennas) {
     // The members estimate the delay of a robot's only antenna. Each of several is a link offset that lasts.
     model.statistics.link_offset_time_s = model.statistics.tag_antenna_time_s;
-    model.statistics.clear_time_s /= model.statistics.tag_single_antenna_share;
+    model.clear_time /= model.statistics.tag_single_antenna_share;
   }
   for (SourceModel& source : model.sources) {
     source.shift = kShift;

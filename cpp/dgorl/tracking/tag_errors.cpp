@@ -34,7 +34,7 @@ void Tag::branch_on_shared_error(const Sighting& sighting) {
   for (std::size_t k = 0, count = mixture_.hypotheses.size(); k < count; ++k) {
     Hypothesis& h = mixture_.hypotheses[k];
     const bool has_error = h.links[number].is_blocked;
-    const double lasts = has_error ? kBlockedTime : statistics.clear_time_s;
+    const double lasts = has_error ? kBlockedTime : kClearTime;
     if (has_error) h.gaussian.add_covariance(state, state, square(walk) * elapsed);
     h.weight -= elapsed / lasts;
     Expectation e = expect(mixture_, h, z);

@@ -173,7 +173,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
     try_creep(mixture, k, twist);
     if (!evidence.is_measured[k]) continue;
     const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
-    if (speed > kDriving) speeds[k] = speed;
+    if (speed > kParkedSpeed) speeds[k] = speed;
     is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
     if (sum.moving == 0.0) continue;
     if (!questions_wheels) try_other_class(mixture, k);

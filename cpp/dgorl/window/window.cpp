@@ -68,34 +68,19 @@ void reserve(std::size_t size, Vectors&... vectors) {
   (vectors.reserve(size), ...);
 }
 
-struct Labels {
-  bool nlos = false, stale = false;
-};
-
-// Returns the labels of each measurement. A link filter revises its recent labels, so each label is read from
-// the newest measurement of the same link whose label history still includes it. Only the window's own rows
-// are used, so later measurements cannot change the result.
-std::vector<Labels> labels_of(const std::vector<const Measurement*>& rows, const Table& table) {
-  std::vector<Labels> labels(rows.size());
-  if (table.model() != LinkModel::kBursts) return labels;
-  struct Later {
-    std::array<LinkLabels, LinkLabels::kLength> ring;
-    int count = 0;
-  };
-  std::vector<int> dense(table.link_count(), -1);
-  std::vector<Later> links;
+// Returns whether each measurement is stale. A link filter revises its recent labels, so the later
+// measurements of the same link are read too. Only the window's own rows are used, so newer ones cannot
+// change the result.
+std::vector<char> find_stale(const std::vector<const Measurement*>& rows, const Table& table) {
+  std::vector<char> is_stale(rows.size());
+  if (table.model() != LinkModel::kRanges) return is_stale;
+  std::vector<StaleLabels> labels(table.link_count());
   for (std::size_t k = rows.size(); k-- > 0;) {
-    int& link = dense[rows[k]->link];
-    if (link < 0) link = static_cast<int>(links.size()), links.emplace_back();
-    Later& own = links[link];
-    own.ring[own.count++ % LinkLabels::kLength] = rows[k]->result.labels;
-    const auto label = [&](std::uint32_t LinkLabels::* kind) {
-      const int lag = std::min(own.count, LinkLabels::kLength) - 1;
-      return (own.ring[(own.count - 1 - lag) % LinkLabels::kLength].*kind >> lag & 1U) != 0;
-    };
-    labels[k] = {label(&LinkLabels::nlos), label(&LinkLabels::stale)};
+    StaleLabels& own = labels[rows[k]->link];
+    own = own >> 1U | rows[k]->result.stale;
+    is_stale[k] = static_cast<char>(own & 1U);
   }
-  return labels;
+  return is_stale;
 }
 
 }  // namespace
@@ -222,14 +207,13 @@ Measurements Window::read(const Source& source, double low, double limit) const 
   }
   reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
-  const std::vector<Labels> labels = labels_of(inside, *source.table);
+  const std::vector<char> is_stale = find_stale(inside, *source.table);
   for (std::size_t k = 0; k < inside.size(); ++k) {
     const Measurement* row = inside[k];
     const int a = member_at(row->a), b = member_at(row->b);
     const RowKey key = key_of(*row, &source - component->sources.data());
-    if (labels[k].stale || labels[k].nlos || component->is_left_out(key)) {
-      out.discarded.push_back({a, b, row->stamp, labels[k].stale});
-      out.bursts += labels[k].nlos;
+    if (is_stale[k] || component->is_left_out(key)) {
+      out.discarded.push_back({a, b, row->stamp, is_stale[k] != 0});
       continue;
     }
     const double inflation = std::sqrt(1.0 + source.correlated_share * (row->result.correlated - 1.0));

@@ -137,7 +137,6 @@ struct Discarded {
 // `height` is the height difference of the two antennas [m].
 struct Measurements {
   std::vector<Discarded> discarded;
-  std::size_t bursts = 0;  // how many of these the link filters, which use no poses, have labeled as NLOS
   std::vector<double> stamp, value, sigma, height;
   std::vector<std::int64_t> antennas;  // identifies each measurement's pair of antennas
   std::vector<double> nlos;            // the probability of NLOS that the radio reports

@@ -13,8 +13,8 @@ from dgorl import se2
 from dgorl.calibration.statistics import Mask, robust
 from dgorl.configuration import Configuration, merge
 from dgorl.estimator.optimization.residuals import measures_distance
-from dgorl.estimator.sensors.height import heights_of
 from dgorl.estimator.sensors.models import OFFSETS
+from dgorl.estimator.store.heights import heights_of
 from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import Log
 from dgorl.measurements import BODY_ORIGIN

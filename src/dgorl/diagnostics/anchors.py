@@ -24,8 +24,8 @@ from dgorl.diagnostics.repairs.streams import Link, height_gap, split_into_links
 from dgorl.diagnostics.tag_ranges import check_tag_ranges
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status
-from dgorl.estimator.sensors.height import Heights, heights_of
 from dgorl.estimator.sensors.odometry import top_speed
+from dgorl.estimator.store.heights import Heights, heights_of
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import brief
 from dgorl.io.yaml_files import yaml_line

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.repairs.streams import Link, interpolate_ranges
-from dgorl.estimator.sensors.height import Heights
+from dgorl.estimator.store.heights import Heights
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
 

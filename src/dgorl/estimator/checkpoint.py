@@ -9,19 +9,19 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.calibration.priors import typical_rssi_noise
-from dgorl.estimator.challenges.schedule import Trust
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.follower import Follower, left_out_of
 from dgorl.estimator.graph.component import Component
-from dgorl.estimator.health.radios import Radios
-from dgorl.estimator.health.state import Health
+from dgorl.estimator.life_cycle.robots import Robots
+from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.silence.radios import Radios
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
-from dgorl.estimator.tracking.follow import Follower, left_out_of
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.runtime.deferred import cached
@@ -38,7 +38,10 @@ class Checkpoint:
     stamp: float
     tracks: tuple[Track, ...] = ()
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
-    health: Health = field(default_factory=Health)
+    robots: Robots = field(default_factory=Robots)
+    """The state of each robot in its life cycle."""
+    sources: Sources = field(default_factory=Sources)
+    """The same for the fixes of each robot."""
     formation: TeamFormation | None = None
     """The measurement graph of the team and its observability."""
     noise: Mapping[str, Noise] = field(default_factory=dict)
@@ -53,10 +56,8 @@ class Checkpoint:
     """Whether RSSI has shadowing, even if its noise is declared (see ``find_provenance``)."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
-    trust: Mapping[SegmentKey, Trust] = field(default_factory=dict)
-    """How well the pose of each tracked robot is confirmed."""
     displaced: frozenset[SegmentKey] = frozenset()
-    """The segments whose earlier poses a challenge has contradicted at this checkpoint."""
+    """The segments whose earlier poses were contradicted at this checkpoint."""
     failed: frozenset[SegmentKey] = frozenset()
     """The segments whose estimate an internal error has cost at this checkpoint."""
     tagged_robots: frozenset[str] = frozenset()
@@ -67,14 +68,10 @@ class Checkpoint:
     """The accidents that the tracker has found within the stored history."""
     coasting: tuple[Track, ...] = ()
     """The components that have parted, newest first. Odometry alone continues them (see ``parting``)."""
-    parted_at: Mapping[SegmentKey, float] = field(default_factory=dict)
-    """When each segment's component last parted, in seconds. The search uses no older data of it."""
     learned: Mapping[str, Learned] = field(default_factory=dict)
     """Each robot's calibration when it was last proven."""
     radios: Radios = field(default_factory=Radios)
     """When each radio last had a range, and which ones have fallen silent."""
-    distrusted: Mapping[str, float] = field(default_factory=dict)
-    """The robots whose fixes their peers have contradicted, with the time in seconds at which that began."""
     world_moved_by: tuple[str, ...] = ()
     """If this checkpoint has given up the world frame, the robots whose fixes show another one."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
@@ -141,11 +138,8 @@ class Checkpoint:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
-            self._follower.append(
-                Follower(
-                    self.stamp, self.tracks, low, self.health.valid_from, self.alone, self.coasting, self.distrusted
-                )
-            )
+            follower = Follower(self.stamp, self.tracks, low, self.robots, self.sources, self.alone, self.coasting)
+            self._follower.append(follower)
         return self._follower[0]
 
     def applied_to(self, view: MeasurementView) -> MeasurementView:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.graph.component import Step
-from dgorl.estimator.health.state import HealthState
 from dgorl.estimator.jumps import add_jumps, add_tag_jumps
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
@@ -29,6 +28,11 @@ class Followed(NamedTuple):
     """The runs of the single robots that locate tags."""
     coasting: Sequence[Run] = ()
 
+    @property
+    def onsets(self) -> dict[SegmentKey, float]:
+        """The segments that the fault test blames, with the time in seconds at which each fault began."""
+        return {key: onset for run in self.runs for key, onset in run.aside.items()}
+
 
 def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Followed:
     """Run the tracker from a checkpoint to the time of ``step``."""
@@ -39,42 +43,31 @@ def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Follo
 
 
 def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:
-    """Return the checkpoint at the time of ``step``, without the robots whose fault the tracker has confirmed."""
-    aside = {key: onset for run in followed.runs for key, onset in run.aside.items()}
-    health = previous.health.after_tracking(aside, step.segments, step.now)
-    # A robot is relocalized from its newer data alone.
-    faulty = health.valid_from.keys() & previous.health.in_state(HealthState.SUSPECTED).keys()
+    """Return the checkpoint at the time of ``step``, with the tracks that have been followed to it."""
     # Hypotheses that rest on data from before a fault are dropped.
-    restarted = {key for key, since in health.valid_from.items() if since >= step.now - 2 * CHECKPOINT_INTERVAL}
+    oldest = step.now - 2 * CHECKPOINT_INTERVAL
+    restarted = {key for key, since in previous.robots.valid_from.items() if since >= oldest}
     # So are those of a component that has gained or lost the world frame.
     if step.view.has_fixes(previous.stamp - CHECKPOINT_INTERVAL, step.now):
         restarted |= _select_in_world(previous.tracks) ^ _select_in_world(followed.tracks)
     jumps = add_jumps(previous, followed.runs, step.view.given.status)
+    tracks = (track.slide_window(step, run.loaded) for run, track in zip(followed.runs, followed.tracks, strict=True))
     concluded = replace(
         previous,
         stamp=step.now,
         formation=formation,
-        tracks=_continue_without(followed, faulty, step),
+        tracks=tuple(filter(None, tracks)),
         hypothesis_sets=tuple(each for each in previous.hypothesis_sets if restarted.isdisjoint(each.segments)),
-        health=health,
+        robots=previous.robots.among(step.segments),
         jumps=add_tag_jumps(jumps, [*followed.runs, *followed.alone], step.view.given),
         displaced=frozenset(),
         failed=frozenset(),
     )
-    return concluded.with_accidents_of(followed.tracks, step.view.horizon(step.now)).without_accidents_of(faulty)
+    return concluded.with_accidents_of(followed.tracks, step.view.horizon(step.now))
 
 
 def _select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
     return {key for track in tracks if track.component.has_world for key in track.component.segments}
-
-
-def _continue_without(followed: Followed, faulty: Set[SegmentKey], step: Step) -> tuple[Track, ...]:
-    tracks = []
-    for run, whole in zip(followed.runs, followed.tracks, strict=True):
-        kept = whole.without(faulty)
-        if kept is not None:
-            tracks.append(kept.slide_window(step, run.loaded if kept is whole else None))
-    return tuple(filter(None, tracks))
 
 
 def continue_tags(checkpoint: Checkpoint, followed: Followed, view: MeasurementView) -> Checkpoint:

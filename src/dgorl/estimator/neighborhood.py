@@ -6,19 +6,18 @@ others. A robot that returns is initialized again like any new robot.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
 from math import inf
 
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.formation.neighborhood import choose_neighborhood, find_present
-from dgorl.estimator.graph.marginalization import excerpt
+from dgorl.estimator.life_cycle.robots import Evidence
+from dgorl.estimator.removal import remove_robots
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
-from dgorl.estimator.tracking.track import Track
 from dgorl.measurements import WORLD, Displacement, Odometry
 from dgorl.sensing.kinds import KINDS, robots_of
 
@@ -86,29 +85,8 @@ def restrict_checkpoint(checkpoint: Checkpoint, members: frozenset[str]) -> Chec
     """Return the team's estimate with all robots and beacons except those named in ``members`` marginalized out."""
     if members == checkpoint.members:
         return checkpoint
-    return replace(
-        checkpoint,
-        members=members,
-        tracks=_restrict_tracks(checkpoint.tracks, members),
-        coasting=_restrict_tracks(checkpoint.coasting, members),
-        alone=tuple(track for track in checkpoint.alone if track.members[0].robot in members),
-        hypothesis_sets=tuple(
-            _restrict_hypothesis_set(c, members)
-            for c in checkpoint.hypothesis_sets
-            if sum(k.robot in members for k in c.segments) > 1
-        ),
-    )
-
-
-def _restrict_tracks(tracks: Sequence[Track], members: Collection[str]) -> tuple[Track, ...]:
-    kept = (each.without([key for key in each.component.segments if key.robot not in members]) for each in tracks)
-    return tuple(filter(None, kept))
-
-
-def _restrict_hypothesis_set(hypothesis_set: HypothesisSet, members: Collection[str]) -> HypothesisSet:
-    """Return the same hypotheses, restricted to the robots in the neighborhood."""
-    if all(key.robot in members for key in hypothesis_set.segments):
-        return hypothesis_set
-    keys = [key for key in hypothesis_set.segments if key.robot in members]
-    left = (replace(known, component=excerpt(known.component, keys)) for known in hypothesis_set.hypotheses)
-    return replace(hypothesis_set, hypotheses=tuple(left))
+    tracks = (*checkpoint.tracks, *checkpoint.coasting, *checkpoint.alone)
+    keys = {key for track in tracks for key in track.component.segments}
+    keys |= {key for each in checkpoint.hypothesis_sets for key in each.segments}
+    outside = {key for key in keys if key.robot not in members}
+    return remove_robots(replace(checkpoint, members=members), outside, Evidence.IGNORED)

@@ -20,6 +20,8 @@ from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.graph.component import CoarsePose
 from dgorl.estimator.graph.propagation import relative_to
+from dgorl.estimator.life_cycle.robots import Evidence
+from dgorl.estimator.removal import remove_robots
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
@@ -44,16 +46,14 @@ def part_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint
     if not parted:
         return checkpoint
     keys = {key for track in parted for key in track.component.segments}
-    tracked = {key for track in tracks for key in track.members}
-    recent = {key: stamp for key, stamp in checkpoint.parted_at.items() if stamp > view.horizon(now)}
-    return replace(
+    divided = replace(
         checkpoint,
         tracks=tuple(tracks),
         coasting=(*(track.coast() for track in parted), *checkpoint.coasting),
         hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if keys.isdisjoint(each.segments)),
-        trust={key: each for key, each in checkpoint.trust.items() if key in tracked},
-        parted_at=recent | dict.fromkeys(keys, now),
+        robots=checkpoint.robots.updated({key: checkpoint.robots[key]._replace(parted_at=now) for key in keys}),
     )
+    return remove_robots(divided, keys - divided.tracked, Evidence.LEFT)
 
 
 def find_groups(
@@ -95,7 +95,7 @@ def continue_coasting(checkpoint: Checkpoint, runs: Sequence[Run], view: Measure
     now = checkpoint.stamp
     current = set(view.segments_within(now - view.given.status.age, now))
     rolling = {key for key in current if not checkpoint.has_new_accident(key.robot)}
-    usable = (rolling | {WORLD_KEY}) - checkpoint.health.valid_from.keys()
+    usable = (rolling | {WORLD_KEY}) - checkpoint.robots.valid_from.keys()
     related = {pair for track in checkpoint.tracks for pair in combinations(track.members, 2)}
     kept = []
     for run in runs:

@@ -9,20 +9,21 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from dgorl.estimator.calibration.update import calibrate, remember_calibration
-from dgorl.estimator.challenges.run import run_challenges
+from dgorl.estimator.calibrating import calibrate, remember_calibration
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.fixes.disputes import settle_disputes
+from dgorl.estimator.evidence.challenges import run_challenges
+from dgorl.estimator.evidence.disowned import find_disowned, report_disowned
+from dgorl.estimator.evidence.disputes import find_verdicts, settle_disputes
+from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
-from dgorl.estimator.health.disowned import find_disowned, without_disowned
-from dgorl.estimator.health.radios import watch_radios
 from dgorl.estimator.jumps import add_search_jumps
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.parting import continue_coasting, part_components
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.search import search_and_merge
+from dgorl.estimator.silence.radios import watch_radios
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
@@ -50,23 +51,26 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
 def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failures: Failures) -> Checkpoint:
     """Run the steps of one checkpoint. ``applied_to`` shows with whose sensor models each reads the measurements."""
     disowned = find_disowned(view, now)
-    start = without_disowned(previous, disowned)
+    start = report_disowned(previous, disowned)
     step = Step.at(start.applied_to(view), now)
+    given = find_given(step)
 
     with stage(FORMATION):  # Stage 1 consists of Algorithms 1 and 2.
         formation = form_graph(step.view, step.low, now)
 
     followed = follow_tracks(start, step, failures)
-    tracked = conclude_tracking(start, followed, formation, step)
-    coasted = continue_coasting(tracked, followed.coasting, view)
+    tracked = report_members(conclude_tracking(start, followed, formation, step), given)
+    judged = report_faults(tracked, followed.onsets)
+    coasted = continue_coasting(judged, followed.coasting, view)
     calibrated = calibrate(coasted, step.view, searches=False)
+    step = Step.at(calibrated.applied_to(view), now)
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
-        challenged = run_challenges(calibrated, calibrated.applied_to(view), failures)
-        settled = settle_disputes(challenged, followed.runs)
+        challenged = run_challenges(report_doubts(calibrated, given, step), given, step, failures)
+        settled = settle_disputes(challenged, find_verdicts(followed.runs))
         remembered = remember_calibration(settled)
-        parted = part_components(remembered, calibrated.applied_to(view))
-        merged = search_and_merge(parted, parted.applied_to(view), disowned, failures)
+        parted = part_components(remembered, step.view)
+        merged = search_and_merge(report_members(parted, given), parted.applied_to(view), disowned, failures)
 
-    counted = add_search_jumps(merged, followed.tracks, previous, view.given.status)
-    return continue_tags(counted, followed, calibrated.applied_to(view))
+    counted = add_search_jumps(report_members(merged, given), followed.tracks, previous, view.given.status)
+    return continue_tags(counted, followed, step.view)

@@ -3,25 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence, Set
-from contextlib import suppress
 from dataclasses import replace
 from math import inf
 
-from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.update import calibrate
+from dgorl.estimator.admission.admit import Origin, Proposal, admit
+from dgorl.estimator.calibrating import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.evidence.searched import report_fit
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.formation.stationary import is_stationary
+from dgorl.estimator.follower import left_out_of, merge_linked
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import CoarsePose, Component, Step, single_component
-from dgorl.estimator.health.state import HealthState
 from dgorl.estimator.parting import find_coarse_poses
 from dgorl.estimator.recovery import Failures
+from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.follow import left_out_of, merge_linked
-from dgorl.estimator.tracking.handover import hand_over
 from dgorl.estimator.tracking.track import Track
 
 
@@ -30,27 +28,27 @@ def search_and_merge(
 ) -> Checkpoint:
     """Return the checkpoint after the search, with a track for each component that it has merged."""
     step = Step(view, {}, checkpoint.stamp)
-    tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.health.valid_from)
+    tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.robots.valid_from)
     singles = [each for each in singles if each.segments[0] not in disowned]
     pivots = _find_pivots(Step.at(view, step.now), tracks)
     of_tracks = (pivots.get(track.members[0], track.component) for track in tracks)
     components = sorted([*of_tracks, *singles], key=lambda each: each.segments)
     continued = tuple(each for each in checkpoint.hypothesis_sets if _has_same_frame(each, components))
     checkpoint = replace(checkpoint, hypothesis_sets=continued)
-    held = checkpoint.health.on_probation(step.now).union(pivots)
+    held = checkpoint.robots.excluded.union(pivots)
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
     with failures.guard(key for each in singles for key in each.segments):
         coarse = find_coarse_poses(checkpoint, view)
         found = _expand_trusted_first(checkpoint, unblocked, components, coarse, held)
         for component in _select_merged(found, components):
-            with suppress(Undetermined):  # The parts then stay apart.
-                started = hand_over(found.view, component, step.now, tracks, coarse)
+            started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
+            if isinstance(started, Track):
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
     kept = _slide_new_windows(tracks, checkpoint.tracks, step)
-    health = checkpoint.health.after_search(sets, {key for track in kept for key in track.members}, step.now)
-    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), health=health)
+    robots = report_fit(checkpoint.robots, sets, step.now)
+    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots)
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 
@@ -82,12 +80,13 @@ def _expand_trusted_first(
 
     Excluded robots are searched for only if no trusted robot is ambiguous, so that they influence nobody.
     """
-    health = checkpoint.health
-    valid_from = dict(health.valid_from)
-    for key, stamp in checkpoint.parted_at.items():  # Older measurements would merge again what has parted.
-        valid_from[key] = max(valid_from.get(key, -inf), stamp - OBSERVABILITY.contact_s, view.horizon(stamp))
+    valid_from = dict(checkpoint.robots.valid_from)
+    for key, record in checkpoint.robots.records.items():
+        if record.parted_at > -inf:  # Older measurements would merge again what has parted.
+            oldest = max(record.parted_at - OBSERVABILITY.contact_s, view.horizon(record.parted_at))
+            valid_from[key] = max(valid_from.get(key, -inf), oldest)
     step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, coarse)
-    excluded = health.in_state(HealthState.EXCLUDED).keys()
+    excluded = checkpoint.robots.excluded
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]
     found = expand_linked(step, of_trusted, trusted, held)

@@ -11,7 +11,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.estimate import Edge, Status
-from dgorl.estimator.sensors.height import Heights, heights_of
+from dgorl.estimator.store.heights import Heights, heights_of
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.measurements import BODY_ORIGIN, WORLD, Bearing, Measurement, Range
 from dgorl.se2 import Array

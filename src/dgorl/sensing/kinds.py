@@ -60,7 +60,7 @@ class LinkModel(IntEnum):
     """How the errors of successive measurements on one link depend on one another."""
 
     INDEPENDENT = 0
-    BURSTS = 1
+    RANGES = 1
     SHADOWING = 2
 
 
@@ -163,7 +163,7 @@ def _rssi(m: Rssi, configuration: Configuration) -> tuple[float, float]:
 
 
 def _range_links(configuration: Configuration) -> LinkModel:
-    return LinkModel.BURSTS if configuration.ranging.link_model else LinkModel.INDEPENDENT
+    return LinkModel.RANGES if configuration.ranging.link_model else LinkModel.INDEPENDENT
 
 
 def _range(m: Range, configuration: Configuration) -> tuple[float, float]:

@@ -108,7 +108,7 @@ class CausalRun:
         """Record the checkpoint of an update, unless it is not newer than the last one."""
         if not checkpoint.stamp > self.last.stamp:
             return
-        stamp, inconsistent = checkpoint.stamp, checkpoint.health.inconsistent
+        stamp, inconsistent = checkpoint.stamp, checkpoint.robots.inconsistent
         if checkpoint.displaced:
             self._forget(checkpoint.displaced, stamp - 2 * SEARCH.challenge_window_s)
         self._fixes.note(checkpoint)
@@ -157,17 +157,19 @@ class CausalRun:
             self._inconsistent_since.pop(key, None)
 
     def _note_faults(self, checkpoint: Checkpoint) -> None:
-        health, since, stamp = checkpoint.health, self._inconsistent_since, checkpoint.stamp
-        for key, valid_from in health.valid_from.items():
-            if valid_from != self.last.health.valid_from.get(key) and valid_from > -inf:
+        robots = checkpoint.robots
+        since = self._inconsistent_since
+        stamp = checkpoint.stamp
+        for key, valid_from in robots.valid_from.items():
+            if valid_from != self.last.robots.valid_from.get(key) and valid_from > -inf:
                 start = min(valid_from, since.get(key, inf) - CHECKPOINT_INTERVAL)
                 self._faults.setdefault(key, []).append(Fault(start, valid_from, stamp))
-        for key in since.keys() - health.inconsistent:
+        for key in since.keys() - robots.inconsistent:
             start = since.pop(key)
             # A suspicion at a single checkpoint, which no relocalization followed, was a false alarm.
-            if start < self.last.stamp and key not in health.valid_from:
+            if start < self.last.stamp and key not in robots.valid_from:
                 self._faults.setdefault(key, []).append(Fault(start - CHECKPOINT_INTERVAL, self.last.stamp, stamp))
-        since |= dict.fromkeys(health.inconsistent - since.keys(), stamp)
+        since |= dict.fromkeys(robots.inconsistent - since.keys(), stamp)
 
     def faults(self) -> dict[SegmentKey, list[Fault]]:
         """Return the faults of each segment in time order, with margins. Those that are still open have no end."""

@@ -132,7 +132,7 @@ def _label_formations(window: Window, poses: Array) -> Indices | None:
     slots, owner, count = window.problem.slots, window.owner, len(window.layout)
     if count < 2:
         return None
-    block, _, rigid = compare_motion(window, poses)
+    block, rigid = compare_motion(window, poses)
     rigid &= np.tri(count, k=-1, dtype=bool)
     lasting = np.zeros_like(rigid)
     for first in range(len(rigid) - SMOOTHING.formation_blocks + 1):

@@ -21,8 +21,8 @@ from dgorl.estimator.output.prediction import relative_velocity
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.team_now import link_states
-from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.smoothing.ambiguity import Rival
@@ -136,7 +136,7 @@ class GroupEstimates:
 
     def graph(self, ego: str, stamp: float, peers: Mapping[str, PeerEstimate]) -> OptimizedGraph:
         """Return the graph around a robot with these ``peers``, and the residuals of the 5 s up to ``stamp``."""
-        names, since = self._fit.window.robots[0], stamp - OUTPUT.edge_age_s
+        names, since = self._fit.window.robots[0], stamp - TRACKING.edge_age_s
         readings, left_out, adjacency = [], [], np.zeros((len(names), len(names)))
         for kind, stamps, columns, is_used in self._rows:
             recent = slice(*np.searchsorted(stamps, [since, stamp], "right"))

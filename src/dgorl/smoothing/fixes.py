@@ -11,11 +11,10 @@ import numpy as np
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.fixes.alignment import body_pose
 from dgorl.estimator.graph.component import Link
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.statistics import STATISTICS
-from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD, Fix, RelativePose
 
 
@@ -29,7 +28,7 @@ class AcceptedFixes:
         """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
         if checkpoint.world_moved_by:
             self._stamps.clear()
-        for robot, since in checkpoint.distrusted.items():
+        for robot, since in checkpoint.sources.distrusted.items():
             if since == checkpoint.stamp:
                 self._stamps.pop(robot, None)
         for track in checkpoint.tracks:
@@ -74,7 +73,7 @@ def _thin(segment: Segment, fixes: Sequence[Fix]) -> Iterator[Fix]:
 
 def _widen(fix: Fix, receivers: int) -> Fix:
     """Allow for the correlation that remains between thinned fixes, and for the error that receivers share."""
-    factor = TRACKING.linked_variance_factor
+    factor = STATISTICS.optimism_factor
     values: Sequence[float] = fix.full_covariance
     if fix.theta is None:
         factor *= 1.0 + STATISTICS.filter.gnss_shared_share * (receivers - 1)

@@ -10,10 +10,10 @@ from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.estimator.graph.component import locate
-from dgorl.estimator.graph.propagation import first_order, with_second_order
+from dgorl.estimator.graph.propagation import first_order, move_covariance, with_second_order
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
-from dgorl.estimator.output.dead_reckoning import actual_twist, move_covariance
+from dgorl.estimator.output.dead_reckoning import actual_twist
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.store.segments import Segment

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from benchmarks import fit, tracker_alone
 
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.logs.writer import write_folder
 from tests.support.teams import simulated
 

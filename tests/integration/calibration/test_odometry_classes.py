@@ -12,9 +12,9 @@ from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose
 from dgorl.configuration import Priors, merge
 from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import Parameter
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.tracking.model import _describe_source
 from dgorl.estimator.tracking.priors import Circumstances, TeamPriors
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import Start
 from dgorl.sensing.kinds import BY_NAME
 from tests.support.driven import log_of, walks

@@ -15,10 +15,10 @@ from dgorl.configuration import MAX_PRIOR, NAMED_SECTIONS, merge
 from dgorl.errors import ConfigurationError
 from dgorl.estimator.calibration.priors import Provenance, expected_covariance
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, Parameter, prior_covariance
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.extreme_priors import explain_divergence
 from tests.support.teams import simulated
 

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Height, Localizer, Range
-from dgorl.estimator.sensors.height import HEIGHT_SIGMA, Heights
+from dgorl.estimator.store.heights import HEIGHT_SIGMA, Heights
 from dgorl.evaluation.records import collect
 from dgorl.measurements import START_SIGMA, WORLD, Measurement, RelativePose
 from dgorl.replay import replay

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import Range, Scenario, se2, simulate
-from dgorl.estimator.challenges import run as challenges
+from dgorl.estimator.evidence import challenges
 from dgorl.estimator.expansion.challenge import challenge
 from dgorl.estimator.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.store.store import MeasurementStore

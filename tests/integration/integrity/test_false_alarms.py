@@ -30,7 +30,7 @@ def excluded_robots(log, **changes):
             team.add(next_measurement)
             next_measurement = next(waiting, None)
         team.update(float(now))
-        excluded |= {key.robot for key in team._cache.checkpoint(checkpoint_due(float(now))).health.valid_from}
+        excluded |= {key.robot for key in team._cache.checkpoint(checkpoint_due(float(now))).robots.valid_from}
     return excluded
 
 

@@ -7,8 +7,9 @@ from dataclasses import replace
 import pytest
 
 from dgorl import Scenario, simulate
-from dgorl.estimator.health.disowned import without_disowned
-from dgorl.estimator.health.state import Condition, Health, HealthState
+from dgorl.estimator.evidence.disowned import report_disowned
+from dgorl.estimator.life_cycle.robots import Record, State
+from dgorl.estimator.life_cycle.sources import SourceEvidence
 from dgorl.replay import replay
 
 
@@ -29,25 +30,25 @@ def test_the_team_keeps_what_it_knows_about_the_other_robots(checkpoint):
         checkpoint,
         tracks=(track.part_with({r1, r2}),),
         coasting=(track.coast(),),
-        health=Health({r4: Condition(HealthState.EXCLUDED, 2.0)}),
-        distrusted={"r3": 1.0},
-        parted_at={r3: 5.0},
+        robots=checkpoint.robots.updated({r3: Record(parted_at=5.0), r4: Record(State.EXCLUDED, 2.0)}),
+        sources=checkpoint.sources.after(SourceEvidence.OUTVOTED, ["r3"], 1.0),
     )
 
-    after = without_disowned(before, {r1})
+    after = report_disowned(before, {r1})
 
     assert after.tracks == ()
     assert set(after.learned) == {"r2", "r3", "r4"}
     owners = {robot for each in after.calibration.parameters for robot in each.robots}
     assert owners == {"r2", "r3", "r4"}
-    for name in ("coasting", "health", "distrusted", "parted_at", "noise", "radios", "jumps"):
+    assert after.robots.among({r3, r4}) == before.robots.among({r3, r4})
+    for name in ("coasting", "sources", "noise", "radios", "jumps"):
         assert getattr(after, name) == getattr(before, name), name
 
 
 def test_known_initial_poses_only_lose_that_robot(checkpoint):
     r1, *others = checkpoint.tracks[0].component.segments
 
-    (track,) = without_disowned(checkpoint, {r1}).tracks
+    (track,) = report_disowned(checkpoint, {r1}).tracks
 
     assert list(track.component.segments) == others
     assert track.component.has_world

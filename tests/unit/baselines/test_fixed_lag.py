@@ -92,7 +92,7 @@ class TestSameOptimum:
 
     @pytest.fixture(autouse=True)
     def _without_the_guard(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("dgorl.estimator.output.updates._widen", lambda state, _: state)
+        monkeypatch.setattr("dgorl.estimator.updates._widen", lambda state, _: state)
 
     @pytest.mark.long
     @pytest.mark.parametrize("incremental", [True, False])

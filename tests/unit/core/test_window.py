@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl import _core
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 from tests.support.tracker import side_by_side
 
 VALUES = st.sampled_from([1.0, 1.5, 2.0])

@@ -1,93 +1,110 @@
 """Which robots are challenged, and what follows if their solution loses."""
 
 from dataclasses import replace
-from functools import cache
+from math import inf
 
 import pytest
 
-from dgorl import Status
-from dgorl.errors import Undetermined
-from dgorl.estimator import search
-from dgorl.estimator.challenges import run
-from dgorl.estimator.challenges.outcome import apply_contradiction
-from dgorl.estimator.challenges.schedule import PROVEN, Trust
+from dgorl.estimator.evidence import challenges
+from dgorl.estimator.evidence.challenges import report_contradiction, run_challenges
 from dgorl.estimator.expansion.challenge import Contradiction
-from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
-from dgorl.estimator.health.state import Condition, Health, HealthState
+from dgorl.estimator.graph.component import Step
+from dgorl.estimator.life_cycle.robots import Record, Robots, State
+from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.recovery import Failures
-from dgorl.estimator.sensors.accidents import Accident
-from tests.support.driven import estimates_of, localizers
-from tests.support.errands import circles, errand_log, rest
+from dgorl.estimator.store.segments import SegmentKey
+from tests.support.checkpoints import hypotheses_about, tracked_team
+
+PROVEN = Record(State.PROVEN)
+DUE = Record(State.ON_TRIAL, -inf, Trial(5.0))
 
 
-@cache
-def merged(parked_s=0):
-    """Return a checkpoint of three tracked robots, its view, and their keys."""
-    log = errand_log([[circles(k, 31), rest(parked_s)] for k in range(3)])
-    team, _ = localizers(log)
-    for measurement in log.measurements:
-        team.add(measurement)
-    team.update(31.0 + parked_s)
-    (track,) = team.checkpoint.tracks
-    return team.checkpoint, team.checkpoint.applied_to(team.history.view), track.members
+def team(*records, has_world=True):
+    checkpoint, _, keys = tracked_team()
+    (track,) = checkpoint.tracks
+    robots = Robots(dict(zip(keys, records, strict=True)))
+    return replace(checkpoint, robots=robots, tracks=(track if has_world else track.without_world(),)), keys
 
 
 def contradiction_of(track, displaced):
-    best = Hypothesis(track.component, 0.0, 1.0, track.component, 0.0)
-    return Contradiction(HypothesisSet(0, tuple((key,) for key in track.members), (best,)), frozenset(displaced))
+    return Contradiction(hypotheses_about(track, track.component.segments), frozenset(displaced))
 
 
-def survivors(monkeypatch, trust, parked_s=0, **changes):
-    """Return the robots that stay tracked if every challenge displaces all of them. Only r3 has the given trust."""
-    checkpoint, view, keys = merged(parked_s)
-    monkeypatch.setattr(run, "challenge", lambda *_, **__: contradiction_of(checkpoint.tracks[0], keys))
-    before = replace(checkpoint, trust=dict(zip(keys, (PROVEN, PROVEN, trust), strict=True)), **changes)
-    after = run.run_challenges(before, view, Failures())
-    assert after.trust.keys() == after.tracked
-    return sorted(key.robot for key in after.tracked)
+def challenged(monkeypatch, checkpoint, is_won, given=()):
+    """Return the checkpoint after a challenge that displaces all robots or none, and the options of each one run."""
+    (track,) = checkpoint.tracks
+    calls = []
+
+    def challenge(*_, **options):
+        calls.append(options)
+        return None if is_won else contradiction_of(track, track.component.segments)
+
+    monkeypatch.setattr(challenges, "challenge", challenge)
+    return run_challenges(checkpoint, set(given), Step.at(tracked_team()[1], 10.0), Failures()), calls
 
 
 def test_a_newcomer_is_challenged_and_cannot_take_the_proven_robots_with_it(monkeypatch):
-    assert survivors(monkeypatch, PROVEN) == ["r1", "r2", "r3"]
-    assert survivors(monkeypatch, Trust()) == ["r1", "r2"]
+    checkpoint, keys = team(PROVEN, PROVEN, DUE)
+    after, _ = challenged(monkeypatch, checkpoint, is_won=False)
+    assert after.components[0].segments == keys[:2]
+    assert after.robots[keys[2]] == Record()
 
 
-def test_time_without_motion_brings_no_challenge(monkeypatch):
-    assert survivors(monkeypatch, Trust(), parked_s=10) == ["r1", "r2", "r3"]
+@pytest.mark.parametrize("record", [Record(State.PROVEN, -inf, Trial(5.0)), Record(State.ON_TRIAL)])
+def test_neither_proven_nor_untested_robots_are_challenged(monkeypatch, record):
+    assert challenged(monkeypatch, team(PROVEN, PROVEN, record)[0], is_won=False)[1] == []
 
 
-@pytest.mark.parametrize("doubt", ["health", "accidents"])
-def test_a_doubt_of_the_tracker_exposes_a_proven_robot(monkeypatch, doubt):
-    key = merged()[2][2]
-    doubts = {
-        "health": Health({key: Condition(HealthState.SUSPECTED, 28.0)}),
-        "accidents": {"r3": (Accident(26.0, 28.0, True, 0.05, 0.1, 0.0),)},
-    }
-    assert survivors(monkeypatch, PROVEN, **{doubt: doubts[doubt]}) == ["r1", "r2"]
+def test_robots_that_all_have_known_poses_are_not_challenged(monkeypatch):
+    checkpoint, keys = team(DUE, DUE, DUE)
+    assert challenged(monkeypatch, checkpoint, is_won=True, given=keys)[1] == []
+    assert challenged(monkeypatch, checkpoint, is_won=True, given=keys[:2])[1] == [{"is_given_up": False}]
+
+
+def test_a_long_mismatch_of_any_robot_gives_up_the_solution(monkeypatch):
+    checkpoint, _ = team(PROVEN, DUE, Record(State.ON_TRIAL, -inf, Trial(5.0, 0.0, 30.0)))
+    assert challenged(monkeypatch, checkpoint, is_won=True)[1] == [{"is_given_up": True}]
+
+
+def test_a_robot_is_proven_by_its_last_challenge(monkeypatch):
+    checkpoint, keys = team(PROVEN, DUE, Record(State.ON_TRIAL, -inf, Trial(35.0, 15.0)))
+    after, _ = challenged(monkeypatch, checkpoint, is_won=True)
+    assert [after.robots[key].state for key in keys] == [State.PROVEN, State.ON_TRIAL, State.PROVEN]
+    assert after.robots[keys[1]].trial == Trial(5.0, 5.0)
 
 
 def test_proven_robots_keep_their_calibration_if_a_newcomer_is_displaced():
-    checkpoint, _, keys = merged()
+    checkpoint, keys = team(PROVEN, PROVEN, DUE)
     (track,) = checkpoint.tracks
-    after = apply_contradiction(checkpoint, track, contradiction_of(track, keys[1:]), set(keys[:2]))
+    after = report_contradiction(checkpoint, track, contradiction_of(track, keys[1:]))
     assert after.displaced == {keys[2]}
     kept = after.tracks[0].estimate
     assert {"range_bias", "speed_scale"} <= {each.name for each in kept.parameters}
     assert kept.values == pytest.approx(track.estimate.values_of(kept.parameters), abs=0.01)
 
 
-def test_without_two_proven_robots_the_hypotheses_replace_the_track():
-    checkpoint, _, keys = merged()
-    found = contradiction_of(checkpoint.tracks[0], keys[2:])
-    after = apply_contradiction(checkpoint, checkpoint.tracks[0], found, set(keys[:1]))
+def test_without_two_proven_robots_the_hypotheses_replace_the_track_and_its_verdicts():
+    checkpoint, keys = team(PROVEN, DUE, DUE, has_world=False)
+    (track,) = checkpoint.tracks
+    blamed = SegmentKey("r4", 0, 0.0)
+    searched = hypotheses_about(replace(track, paths={**track.paths, blamed: track.paths[keys[0]]}), [*keys, blamed])
+    robots = checkpoint.robots.updated({blamed: Record(State.EXCLUDED, 5.0)})
+    found = contradiction_of(track, keys[2:])
+    after = report_contradiction(replace(checkpoint, robots=robots, hypothesis_sets=(searched,)), track, found)
     assert not after.tracks
     assert after.hypothesis_sets == (found.hypothesis_set,)
+    assert after.displaced == {keys[2]}
+    assert {each.state for each in after.robots.records.values()} == {State.SEARCHED}
+    assert checkpoint.calibration.value("speed_scale", "r1") != after.calibration.value("speed_scale", "r1") == 0.0
 
 
-def test_a_pair_whose_merge_the_tracker_refuses_is_not_located(monkeypatch):
-    def refuse(*_):
-        raise Undetermined("the replay does not fit")
-
-    monkeypatch.setattr(search, "hand_over", refuse)
-    for estimate in estimates_of(errand_log([[circles(k, 32)] for k in range(3)]), [17.0, 22.0, 27.0, 32.0]):
-        assert all(peer.status is Status.AMBIGUOUS and peer.hypotheses for peer in estimate.peers.values())
+def test_the_world_stays_with_the_robots_on_which_both_solutions_agree():
+    checkpoint, keys = team(DUE, DUE, DUE)
+    (track,) = checkpoint.tracks
+    assert report_contradiction(checkpoint, track, contradiction_of(track, [])) is checkpoint
+    after = report_contradiction(checkpoint, track, contradiction_of(track, keys[2:]))
+    assert after.components[0].has_world
+    assert after.components[0].segments == keys[:2]
+    assert not after.hypothesis_sets
+    for calibration in (after.calibration, after.tracks[0].estimate):
+        assert {"range_bias", "speed_scale"} & {each.name for each in calibration.parameters} == {"speed_scale"}

@@ -13,7 +13,7 @@ from dgorl.estimate import Blocked, Maneuver
 from dgorl.estimator.graph.propagation import Relative
 from dgorl.estimator.maneuvers.clearance import is_clear, keep_clear, shortest_duration
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Link
-from dgorl.estimator.maneuvers.text import SLOWEST_M_S
+from dgorl.estimator.output.maneuver_text import SLOWEST_M_S
 from dgorl.estimator.store.segments import SegmentKey
 
 A, B, C = (SegmentKey(name, 0, 0.0) for name in "abc")

@@ -33,11 +33,11 @@ from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.window import load_into_core
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import build_model, judge_sensors
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME, KINDS
 

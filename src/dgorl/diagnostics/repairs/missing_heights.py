@@ -27,8 +27,8 @@ from dgorl.diagnostics.repairs.candidates import (
 from dgorl.diagnostics.repairs.excerpts import Window
 from dgorl.diagnostics.repairs.streams import Change, Streams, configured, height_gap, split_into_links
 from dgorl.diagnostics.repairs.tuning import TUNING
-from dgorl.estimator.sensors.height import heights_of
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.store.heights import heights_of
 from dgorl.measurements import Movement
 from dgorl.se2 import Array
 from dgorl.sensing.trajectory import Trajectory, dead_reckon, range_misfit

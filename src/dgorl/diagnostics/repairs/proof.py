@@ -16,7 +16,7 @@ from dgorl.diagnostics.repairs.excerpts import Window
 from dgorl.diagnostics.repairs.streams import Change, height_gap, interpolate_ranges, settings_for, split_into_links
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimate import ReasonCode
-from dgorl.estimator.sensors.height import heights_of
+from dgorl.estimator.store.heights import heights_of
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.records import LOCATED
 from dgorl.evaluation.suspicions import FAULT_CODES

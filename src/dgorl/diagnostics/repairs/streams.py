@@ -13,8 +13,8 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration, Correction, Motion, merge
-from dgorl.estimator.sensors.height import Heights
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.store.heights import Heights
 from dgorl.io.text import as_dict
 from dgorl.measurements import Displacement, Height, Measurement, Movement, Range, YawRate
 from dgorl.se2 import Array

@@ -99,32 +99,21 @@ def _compare_views(old: Component, new: Component, pair: tuple[SegmentKey, Segme
     return list(map(_View, is_same.tolist(), has_moved))
 
 
-def is_well_determined(optima: Optima, a: int, b: int) -> bool:
-    """Return whether one of two robots locates the other accurately enough for the Laplace approximation.
-
-    The position σ must be at most ``SEARCH.max_pair_sigma_ratio`` times the distance. A wider posterior curves along
-    the circle of equal range, and its single optimum does not rule out other poses. One direction is enough, because
-    the heading of a stationary robot is never observed.
-    """
-    return min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a)) <= SEARCH.max_pair_sigma_ratio
-
-
 def select_linear_pairs(optima: Optima, body: Indices, pairs: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
-    """Return those ``pairs`` whose components ``body`` (n,) are well determined for their smallest distance too.
+    """Return those ``pairs`` whose components ``body`` (n,) are accurate enough for the Laplace approximation.
 
-    From far away, a robot that may be anywhere on a small circle around its neighbor looks well determined.
+    A wider posterior curves along the circle of equal range, and its single optimum does not rule out other poses.
+    The σ is compared with the smallest distance between the components, because a robot that may be anywhere around its
+    neighbor looks accurate from afar. One direction is enough, because a stationary robot's heading is never observed.
     """
     positions = optima.relative[0, :, :2]
     distances = np.maximum(np.linalg.norm(positions[:, None] - positions, axis=2), SEARCH.min_ratio_distance_m)
-    linear = set()
-    for a, b in pairs:
-        ratio = min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a))
-        if (
-            ratio * distances[a, b]
-            <= SEARCH.max_pair_sigma_ratio * distances[body == body[a]][:, body == body[b]].min()
-        ):
-            linear.add(frozenset(body[[a, b]]))
-    return [(a, b) for a, b in pairs if frozenset(body[[a, b]]) in linear]
+
+    def is_linear(a: int, b: int) -> bool:
+        sigma = distances[a, b] * min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a))
+        return bool(sigma <= SEARCH.max_pair_sigma_ratio * distances[body == body[a]][:, body == body[b]].min())
+
+    return [pair for pair in pairs if is_linear(*pair)]
 
 
 def is_compact(optima: Optima) -> bool:

@@ -18,11 +18,11 @@ from dgorl.estimator.expansion.agreement import (
     agreement,
     has_same_position,
     is_compact,
-    is_well_determined,
     select_linear_pairs,
     select_rigid_pairs,
 )
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
+from dgorl.estimator.expansion.fit import find_faults
 from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.estimator.expansion.guesses.candidate_graphs import (
     add_new_components,
@@ -46,17 +46,14 @@ from dgorl.estimator.expansion.idle import has_rested, idle_hypothesis_set
 from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.reunion import place_by_ties, select_ties
-from dgorl.estimator.expansion.standing import find_standing
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.formation.relative_motion import Connectivity, find_connectivity
+from dgorl.estimator.formation.relative_motion import find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.propagation import ConsiderCovariance
-from dgorl.estimator.graph.stretches import ignoring, without_blocked
+from dgorl.estimator.graph.stretches import without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.health.fit import Misfits, assess_fit, find_contradicted
-from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
@@ -117,31 +114,7 @@ def expand(
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
     optima = distinct(concatenate_optima(optima, graph.optimize(other, optima.values[0]))) if len(other) else optima
-    found = build_hypothesis_set(step, graph, optima, union, base, before)
-    if before is None or not (before.misfits.blamed and found.misfits.blamed):
-        return found
-    culprit = _find_culprit(step, graph, shapes.poses)
-    return found if culprit is None else replace(found, misfits=found.misfits.blaming(culprit, before.misfits))
-
-
-def _find_culprit(step: Step, graph: HypothesisGraph, shapes: Array) -> SegmentKey | None:
-    """Return the single robot without which the others fit best, if they then fit.
-
-    One faulty radio distorts every optimum, so its robot need not have the largest residuals. ``shapes`` (N, 3) holds
-    the rigid trajectories.
-    """
-    if len(graph.bodies) not in SEARCH.leave_one_out_bodies:
-        return None
-    problem, trials = graph.window.problem, []
-    for body in (k for k, keys in enumerate(graph.bodies) if len(keys) == 1):
-        scalars = tuple(ignoring(s, (graph.body[s.i] == body) | (graph.body[s.j] == body)) for s in problem.scalars)
-        rest = replace(graph, window=replace(graph.window, problem=replace(problem, scalars=scalars)))
-        rigid = shapes_of(rest, shapes, graph.drift(), step.seed)
-        guesses = candidate_graphs.search_from_scratch(rigid, step.view.configuration.candidates)
-        best = _search(rest, coarsen(rest, shapes), None, rigid.starts(guesses[: SEARCH.refined_guesses]))
-        if not assess_fit(rest.window_at(best.values[0]), best.poses[0], step.now, graph.bodies, Misfits()).blamed:
-            trials.append((float(best.cost[0]), graph.bodies[body][0]))
-    return min(trials)[1] if trials else None
+    return build_hypothesis_set(step, graph, optima, union, base, before)
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:
@@ -216,21 +189,16 @@ def build_hypothesis_set(
     ]
     window = graph.window_at(optima.values[0])
     motion, groups = explain_ambiguity(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
-    # A contradicting link does not show which robot is misplaced. A whole part of the team may be flipped.
-    best = Residuals.of(window, optima.poses[0])
-    can_merge = not needs_path_loss(step, graph) and not find_contradicted(best, graph.bodies)
-    pairs = _find_agreed_pairs(step, graph, optima, groups) if can_merge else []
+    pairs = [] if needs_path_loss(step, graph) else _find_agreed_pairs(step, graph, optima)
     agreed = {pair: 1 + _count_confirmations(before, hypotheses[0].component, pair) for pair in pairs}
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
-    misfits = Misfits()
+    unfit = frozenset[SegmentKey]()
     if step.view.is_path_loss_known:
-        misfits = assess_fit(
-            window, optima.poses[0], step.now, graph.bodies, misfits if before is None else before.misfits
-        )
+        unfit = find_faults(window, optima.poses[0], step.now, graph.bodies)
     first_checkpoint = step.index if before is None else before.first_checkpoint
     return HypothesisSet(
-        base, graph.bodies, tuple(hypotheses), agreed, motion, misfits, first_checkpoint, is_compact=is_compact(optima)
+        base, graph.bodies, tuple(hypotheses), agreed, motion, unfit, first_checkpoint, is_compact=is_compact(optima)
     )
 
 
@@ -242,9 +210,7 @@ def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tu
     return before.agreed[pair] if is_same else 0
 
 
-def _find_agreed_pairs(
-    step: Step, graph: HypothesisGraph, optima: Optima, groups: Connectivity
-) -> list[tuple[SegmentKey, SegmentKey]]:
+def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> list[tuple[SegmentKey, SegmentKey]]:
     """Return the pairs of robots whose new relative pose is observable, accurate and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
@@ -254,30 +220,16 @@ def _find_agreed_pairs(
         (a, b)
         for a, b in combinations(range(len(keys)), 2)
         if body[a] != body[b]
-        and not _is_rigid_pair(graph, groups, keys[a], keys[b])
         and not may_be_flipped(int(body[a]), int(body[b]))
         and (
             len(probability) == 1
             or agreement(optima, probability, *((b, a) if is_moving[b] > is_moving[a] else (a, b)))
             >= SEARCH.acceptance_probability
         )
-        and is_well_determined(optima, a, b)
     ]
     agreed = select_linear_pairs(optima, body, agreed)
-    standing = find_standing(graph, optima, {keys[k] for pair in agreed for k in pair})
-    agreed = [(a, b) for a, b in agreed if standing.isdisjoint((keys[a], keys[b]))]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
     return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
-
-
-def _is_rigid_pair(graph: HypothesisGraph, groups: Connectivity, *pair: SegmentKey) -> bool:
-    """Return whether two single robots are linked only through robots that drive in a rigid formation.
-
-    Their bearing is then unobservable, and an optimum that is fitted to odometry noise would pass as accurate.
-    """
-    a, b = map(list(graph.window.layout).index, pair)
-    is_rigid = groups.connected[a] == groups.connected[b] and groups.observable[a] != groups.observable[b]
-    return bool(is_rigid) and all((key,) in graph.bodies for key in pair)
 
 
 def _make_beacon_flip_test(

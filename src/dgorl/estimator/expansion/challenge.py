@@ -92,7 +92,7 @@ def challenge(
     if not is_given_up and (not displaced or gain < price):
         return None
     hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None)
-    if hypothesis_set.misfits.blamed and not is_given_up:  # No solution explains the data, so a robot is faulty.
+    if hypothesis_set.unfit and not is_given_up:  # No solution explains the data, so a robot is faulty.
         return None
     same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist() if {a, b}.isdisjoint(displaced)}
     agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)

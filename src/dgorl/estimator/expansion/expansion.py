@@ -15,8 +15,8 @@ over the horizon. Each checkpoint has four steps:
    They are optimized on a coarse graph, and the best of them on the full graph. Up to eight distinct optima are kept,
    each with a probability.
 3. Agreement (``agreement``). The relative pose of two segments is accepted once hypotheses with a total probability of
-   0.999 agree on it at two consecutive checkpoints, or four in a part of a large set. No link may contradict it, and
-   neither segment may be suspected of a fault. One checkpoint is not enough, because the search may have missed the
+   0.999 agree on it at two consecutive checkpoints, or four in a part of a large set. Neither
+   segment may be suspected of a fault. One checkpoint is not enough, because the search may have missed the
    right arrangement.
 4. Merging (``merge``). Components with an accepted relative pose become one component, starting from the best
    hypothesis. It is optimized and its past is marginalized. The tracker follows it from then on.
@@ -84,8 +84,7 @@ def expand_linked(
 ) -> Expanded:
     """Merge the components whose relative poses are confirmed at the time of ``step``, and keep other hypotheses.
 
-    ``previous`` holds the hypotheses of 5 s earlier. The segments in ``held`` are located but not merged, because they
-    may be faulty.
+    ``previous`` holds the hypotheses of 5 s earlier. The segments in ``held`` are located but not merged.
     """
     view = step.view
     if len(components) < 2:

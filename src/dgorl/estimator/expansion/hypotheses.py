@@ -14,7 +14,6 @@ from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.propagation import ConsiderCovariance
-from dgorl.estimator.health.fit import Misfits
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -61,8 +60,8 @@ class HypothesisSet:
     agreed: Mapping[tuple[SegmentKey, SegmentKey], int] = field(default_factory=dict)
     motion: ReasonCode = ReasonCode.NONE
     """Why the poses are ambiguous, for example because no robot has moved or all have driven straight, or ``NONE``."""
-    misfits: Misfits = field(default_factory=Misfits)
-    """The segments that do not fit the hypotheses."""
+    unfit: frozenset[SegmentKey] = frozenset()
+    """The segments whose data the best hypothesis does not explain. They are not merged."""
     first_checkpoint: int = 0
     """The index of the checkpoint at which the set was formed."""
     needed: int = SEARCH.confirmations
@@ -80,22 +79,12 @@ class HypothesisSet:
     @property
     def accepted_pairs(self) -> list[tuple[SegmentKey, SegmentKey]]:
         """The pairs of trajectory segments whose relative pose is accepted."""
-        fit = self.segments - self.misfits.unfit.keys() - self.misfits.blamed.keys()
+        fit = self.segments - self.unfit
         return [
             pair
             for pair, checkpoints in sorted(self.agreed.items())
             if checkpoints >= self.needed and fit.issuperset(pair)
         ]
-
-    @property
-    def faulty(self) -> frozenset[SegmentKey]:
-        """The trajectories that have repeatedly failed to fit the best hypothesis, while at least two others fit."""
-        fit = self.segments - self.misfits.unfit.keys()
-        return frozenset(
-            key
-            for key, checkpoints in self.misfits.blamed.items()
-            if checkpoints >= SEARCH.confirmations and len(fit) > 1
-        )
 
 
 def distinct(optima: Optima, limit: int = SEARCH.max_hypotheses, margin: float = SEARCH.pruning_margin) -> Optima:

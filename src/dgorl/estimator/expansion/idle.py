@@ -10,8 +10,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from math import floor
 
-import numpy as np
-
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
@@ -21,8 +19,8 @@ from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import split_poses
 from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import measures_distance
-from dgorl.estimator.store.segments import Segment, odometry
-from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
+from dgorl.estimator.standstill import has_stayed_parked
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 
 def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Group]) -> HypothesisSet | None:
@@ -56,16 +54,8 @@ def idle_hypothesis_set(step: Step, before: HypothesisSet, groups: Sequence[Grou
 def has_rested(step: Step, before: HypothesisSet) -> bool:
     """Return whether a set fits its data, and was searched repeatedly since any of its robots moved."""
     since = step.now - SEARCH.idle_window_s
-    if before.first_checkpoint * CHECKPOINT_INTERVAL >= since or before.misfits.unfit or before.agreed:
+    if before.first_checkpoint * CHECKPOINT_INTERVAL >= since or before.unfit or before.agreed:
         return False
-    return all(key in step.segments and has_no_motion(step.segments[key], since, step.now) for key in before.segments)
-
-
-def has_no_motion(segment: Segment, since: float, now: float) -> bool:
-    """Return whether a robot's odometry is current and reports neither motion nor a turn between two times."""
-    core = segment.core
-    known, last = core.covered_until(now), core.newest(now)
-    if known < now - MAX_ODOMETRY_GAP_S:
-        return False
-    delta, _ = odometry([segment], [min(max(core.first, floor(since * KEYFRAMES_PER_SECOND)), last)], [last])
-    return bool(np.abs(delta.sum(axis=0) + core.locate(known)[1]).max() < SEARCH.idle_motion)
+    return all(
+        key in step.segments and has_stayed_parked(step.segments[key], since, step.now) for key in before.segments
+    )

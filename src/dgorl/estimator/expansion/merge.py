@@ -14,8 +14,6 @@ from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginal
 from dgorl.estimator.graph.merging import Alignment, align, merge_components
 from dgorl.estimator.graph.stretches import leave_out_blocked
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.health.fit import find_contradicted
-from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 
@@ -40,7 +38,7 @@ def merge_accepted(
 
     A group that a hypothesis covers completely takes its trajectories from that hypothesis. A large group, of which a
     hypothesis covers only some robots, is moved rigidly. The returned store leaves out the blocked ranges. Raises
-    Undetermined if the accepted pairs do not connect all groups, or if the measurements contradict the result.
+    Undetermined if the accepted pairs do not connect all groups.
     """
     parts, waiting, priors = list[Component](), list(components), list[Prior]()
     for agreement in agreements:
@@ -70,9 +68,6 @@ def merge_accepted(
         is_calibrated=agreements[0].hypothesis_set.hypotheses[0].calibration is not None,
     )
     found = optimize_and_marginalize(view, whole, whole.start, step.now, step.boundary)
-    # The search tested each part of a large set on its own, so test the measurements between parts now.
-    if find_contradicted(Residuals.of(found.window, found.poses), [tuple(part.sequences) for part in parts]):
-        raise Undetermined("the measurements contradict the accepted relative poses")
     return found.component, step.view.leaving_out(view.sensors.left_out)
 
 

@@ -19,9 +19,8 @@ from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
 from dgorl.estimator.sensors.priors import presumed_class, spread_of
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.statistics import STATISTICS
-from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 _KINDS = ("range", "bearing")
@@ -104,7 +103,7 @@ def _narrow_by_learned(prior: Calibration, view: MeasurementView, now: float) ->
                 continue
             k = prior.parameters.index(parameter)
             drift = drifted * spread_of(parameter.name, odometry, STATISTICS, view.given).own ** 2
-            variance = TRACKING.linked_variance_factor * tracked + drift
+            variance = STATISTICS.optimism_factor * tracked + drift
             if 0.0 < variance < covariance[k, k]:
                 values[k] = mean
                 covariance[k, :] = covariance[:, k] = 0.0

@@ -15,11 +15,11 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import CoarsePose, Component
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.standstill import has_stayed_in_place
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.se2 import Array
 
 
@@ -93,7 +93,8 @@ def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePo
             i = 3 * keys.index(known) + 2
             j = 3 * keys.index(parked) + 2
             is_informative = covariance[i, i] + variance < SEARCH.max_heading_sigma_rad**2 < covariance[j, j]
-            if not is_informative or not _was_stationary(merged, parked) or paths[known] is not start.sequences[known]:
+            is_stationary = has_stayed_in_place(merged.sequences[parked].poses)
+            if not is_informative or not is_stationary or paths[known] is not start.sequences[known]:
                 continue
             change = merged.sequences[known].poses[-1, 2] + turn - merged.sequences[parked].poses[-1, 2]
             paths[parked] = paths[parked]._replace(poses=se2.compose(paths[parked].poses, [0.0, 0.0, change]))
@@ -103,7 +104,3 @@ def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePo
             covariance = jacobian @ covariance @ jacobian.T
             covariance[j, j] += variance
     return replace(start, sequences=paths, covariance=covariance)
-
-
-def _was_stationary(component: Component, key: SegmentKey) -> bool:
-    return bool(np.ptp(component.sequences[key].poses[:, :2], axis=0).max() < OBSERVABILITY.negligible_motion_m)

@@ -65,12 +65,6 @@ class SearchTuning:
     Their headings are only approximate.
     """
 
-    leave_one_out_bodies: range = range(4, 9)
-    """A set of this many components that does not fit is searched without each robot in turn.
-
-    It takes three others to show that their ranges agree. In a larger set, one robot cannot distort the rest.
-    """
-
     max_search_rounds: int = 4
     """The maximum number of search rounds around the best hypothesis. Each round starts from the previous best."""
 
@@ -134,8 +128,8 @@ class SearchTuning:
     lost_while_apart: float = 0.001
     """The probability that a robot's odometry has failed while no peer measured it."""
 
-    doubted_travel_m: float = 3.0
-    """A shorter path is compared with standing still. The ranges would not fit a longer one that did not happen."""
+    fit_window_s: float = 30.0
+    """A hypothesis is tested over this long, because the ranges may reveal wrong odometry only much later."""
 
     max_excerpt_segments: int = 6
     """When a large team is searched in subsets, at most this many robots represent a group that is already merged."""
@@ -146,8 +140,6 @@ class SearchTuning:
 
     idle_window_s: float = 10.0
     """While no robot moves, the hypothesis keeps only the measurements of this many most recent seconds."""
-    idle_motion: float = 0.01
-    """A robot that moves less than this, in meters and radians, counts as not having moved, so no search is started."""
 
     straightness_factor: float = 2.0
     """A path counts as straight if it deviates from a line by at most this many times the effect of odometry noise."""
@@ -165,8 +157,6 @@ class SearchTuning:
 
     It is the typical gain of 32 false contradictions among simulated racks. The tracker has seen such a blockage begin.
     """
-    longest_mismatch_s: float = 30.0
-    """A solution whose innovations have not fitted for this long is replaced by the result of the search."""
 
     close_pass_distance_m: float = 3.0
     """Two robots that come within this distance in meters have a close pass."""

@@ -1,5 +1,5 @@
 """Fixes, which measure robots against the world frame.
 
 ``alignment`` finds the pose of a component in the world from its fixes, and ``merging`` joins the two. From then on,
-the tracker uses and judges each fix. ``sources`` holds its verdicts, and ``disputes`` draws the consequences.
+the tracker uses and judges each fix (see ``tracking.verdicts`` and ``evidence.disputes``).
 """

@@ -12,10 +12,10 @@ from dgorl._core import rotate_covariance
 from dgorl.ellipse import major_sigma
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Component, Step, pose_at, reaches_back_to
-from dgorl.estimator.output.dead_reckoning import move_covariance
-from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
 
@@ -70,7 +70,7 @@ def body_pose(fix: Fix, heading: float) -> tuple[Array, Array]:
 def _propagate_fix(step: Step, component: Component, key: SegmentKey, fix: Fix) -> WorldPose:
     pose, tangent = body_pose(fix, 0.0)
     motion = se2.between(pose_at(component, key, fix.stamp, step.segments), component.sequences[key].poses[-1])
-    noise = np.diag((OUTPUT.least_odometry_error * motion) ** 2)
+    noise = np.diag((TRACKING.least_odometry_error * motion) ** 2)
     return WorldPose(key, se2.compose(pose, motion), move_covariance(tangent, motion) + noise, [(key, True)])
 
 

@@ -12,6 +12,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.ellipse import major_sigma
 from dgorl.errors import Undetermined
+from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, refuse
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose
 from dgorl.estimator.fixes.tuning import FIXES
@@ -19,10 +20,9 @@ from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Prior, Step, single_component
 from dgorl.estimator.graph.marginalization import relative_covariance
 from dgorl.estimator.graph.merging import unite
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.tracking.handover import hand_over_linked
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.tracking.tuning import TRACKING
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
 
@@ -45,20 +45,27 @@ def merge_by_fixes(
         members = own.members if own else waiting[:1]
         usable = [key for key in waiting if key in members and (world is None or key.robot not in distrusted)]
         waiting = [key for key in waiting if key not in members]
+        if not usable:
+            continue
         with suppress(Undetermined):  # The parts then stay apart.
-            if usable and (merged := _merge(step, own and follow(own), world and follow(world), usable)):
-                tracks = [*(track for track in tracks if track not in (own, world)), *merged]
+            followed = world and follow(world)
+            merged = _merge(step, own and follow(own), followed, usable)
+            if isinstance(merged, Track):
+                # Only one track has the world.
+                is_apart = followed is not None and merged.paths.keys().isdisjoint(followed.component.segments)
+                rest = followed.without_world() if followed and is_apart else None
+                tracks = [*(track for track in tracks if track not in (own, world)), *filter(None, (merged, rest))]
     return tracks
 
 
-def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[SegmentKey]) -> list[Track]:
-    """Return the tracks that replace the given ones, or none if the fixes of ``keys`` are not enough."""
+def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[SegmentKey]) -> Track | Refusal:
+    """Return the track in which the fixes of ``keys`` have joined their component to the world, if they are enough."""
     component = _with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
     if found is None or found.sigma > FIXES.position_sigma_m:
-        return []
+        return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
     if world is None:
-        return [_start(step, component, found, _EMPTY_WORLD, [own])]
+        return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
     known = _with_covariance(step, world)
     sigmas = _measure_sigmas(known)
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
@@ -66,11 +73,11 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
     limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else FIXES.position_sigma_m
     if hypot(found.sigma, min(near or sigmas.values())) <= limit:
-        return [_start(step, component, found, known, [own, world])]
+        return admit(step.view, _propose(step, component, found, known, [own, world]))
     if min(sigmas.values()) <= 2 * found.sigma:
-        return []
-    # Only one track has the world, and the other one's has drifted.
-    return [_start(step, component, found, _EMPTY_WORLD, [own]), *filter(None, [world.without_world()])]
+        return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
+    # The other track's world has drifted.
+    return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
 
 
 def _with_covariance(step: Step, track: Track) -> Component:
@@ -92,11 +99,11 @@ def _measure_sigmas(component: Component) -> dict[SegmentKey, float]:
     return dict(zip(component.segments, sigmas.tolist(), strict=True))
 
 
-def _start(step: Step, own: Component, found: WorldPose, known: Component, before: Sequence[Track | None]) -> Track:
-    """Return the track of the components ``own`` and ``known``, as if ``found`` were a known initial pose."""
+def _propose(
+    step: Step, own: Component, found: WorldPose, known: Component, before: Sequence[Track | None]
+) -> Proposal:
+    """Return the poses of the components ``own`` and ``known``, as if ``found`` were a known initial pose."""
     assert own.covariance is not None
-    # The tracker takes the next fixes for new information, although they have nearly the same error.
-    tangent = TRACKING.linked_variance_factor * found.tangent
     poses = np.array([own.sequences[key].poses[-1] for key in own.segments])
     index = own.segments.index(found.key)
     relative, spread = relative_covariance(poses, own.covariance, index, range(len(poses)))
@@ -106,14 +113,18 @@ def _start(step: Step, own: Component, found: WorldPose, known: Component, befor
 
     whole = unite(known, own, se2.compose(found.pose, se2.inverse(poses[index])))
     is_own = np.repeat([key in own.sequences for key in whole.segments], 3)
-    covariance = np.zeros((len(is_own), len(is_own)))
-    covariance[np.ix_(is_own, is_own)] = spread + back @ tangent @ back.T
+    # The tracker takes the next fixes for new information, although they have nearly the same error.
+    of_fixes = np.zeros((len(is_own), len(is_own)))
+    of_fixes[np.ix_(is_own, is_own)] = back @ found.tangent @ back.T
+    covariance = of_fixes.copy()
+    covariance[np.ix_(is_own, is_own)] += spread
     covariance[np.ix_(~is_own, ~is_own)] = known.covariance
     keyframe = own.sequences[found.key].last
-    information = np.asarray(np.linalg.inv(tangent), float)
+    information = np.asarray(np.linalg.inv(STATISTICS.optimism_factor * found.tangent), float)
     prior = Prior(keyframe, WORLD_KEY, (found.key,), found.pose[None], information, np.zeros(3))
     whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
 
-    track = hand_over_linked(step.view, whole, step.now, list(filter(None, before)), is_known=True)
     # A team that is the first in the world keeps its relative poses, so there is nothing to confirm.
-    return track.with_sources(found.sources, are_awaited=bool(known.segments) or len(own.segments) == 1)
+    is_awaited = bool(known.segments) or len(own.segments) == 1
+    tracks = list(filter(None, before))
+    return Proposal(Origin.FIXES, whole, step.now, tracks, of_fixes, sources=found.sources, is_awaited=is_awaited)

@@ -1,4 +1,4 @@
-"""The tuning values for fixes. The model of their errors is in ``tracking.statistics``."""
+"""The tuning values for fixes. The model of their errors is in ``sensors.statistics``."""
 
 from __future__ import annotations
 
@@ -17,10 +17,6 @@ class FixTuning:
     """A component joins the world once its rotation is known this well, so that the tracker can linearize it."""
     position_sigma_m: float = TRACKING.parting_sigma_m / 2
     """Its position must be known this well too. Otherwise the component would part again at once."""
-    outlier_s: float = 1.5
-    """Fixes that are wrong for a shorter time are only left out, and not reported."""
-    patience_s: float = 60.0
-    """A source that only odometry contradicts is believed after this time, in which its robot could relocalize."""
 
 
 FIXES = FixTuning()

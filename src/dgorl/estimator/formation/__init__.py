@@ -4,7 +4,7 @@ This package implements Algorithms 1 and 2 of the paper. Start with ``formation`
 relative position measurement graph (RPMG) and its estimated counterpart (ERPMG).
 
 - ``contacts`` counts the measurements between segments, and finds the components that they link.
-- ``stationary`` and ``relative_motion`` apply the motion constraint to one robot and to pairs of robots.
+- ``relative_motion`` applies the motion constraint to pairs of robots. The module ``standstill`` does so for one.
 - ``neighborhood`` chooses the robots that one robot of a large team estimates.
 - ``connectivity`` finds the connected components of a graph.
 """

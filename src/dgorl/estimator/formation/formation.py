@@ -29,7 +29,7 @@ from typing import Generic, TypeVar
 from dgorl.estimate import FormationEdge, TeamFormation
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.contacts import Contact, contacts
-from dgorl.estimator.formation.stationary import is_stationary
+from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 

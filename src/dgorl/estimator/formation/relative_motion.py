@@ -13,11 +13,11 @@ from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.estimator.formation.connectivity import component_labels
-from dgorl.estimator.formation.stationary import motion_threshold
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import measures_distance
+from dgorl.estimator.standstill import MOTION, motion_threshold
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 
@@ -26,16 +26,14 @@ BLOCK = int(CHECKPOINT_INTERVAL * KEYFRAMES_PER_SECOND)
 
 
 class Connectivity(NamedTuple):
-    """Three labelings (n,) of a window's trajectory segments, in which connected segments share a label.
+    """Two labelings (n,) of a window's trajectory segments, in which connected segments share a label.
 
     In ``connected``, any measurement connects two segments, directly or through other segments. ``observed`` ignores
     the distances between robots that drive roughly in formation, because these hardly observe the bearing.
-    ``observable`` ignores only those between robots whose relative motion never exceeds the noise of their odometry.
     """
 
     observed: Indices
     connected: Indices
-    observable: Indices
 
 
 def find_connectivity(window: Window, poses: Array) -> Connectivity:
@@ -57,22 +55,20 @@ def find_connectivity(window: Window, poses: Array) -> Connectivity:
     a, b = paths[pairs.T]
     extent = np.minimum(_scatter(a), _scatter(b))
     in_formation = (
-        (extent > OBSERVABILITY.negligible_motion_m)
+        (extent > MOTION.negligible_motion_m)
         & (_scatter(a - b) < OBSERVABILITY.max_offset_ratio * extent)
         & (_scatter(np.abs(a - b)) < OBSERVABILITY.max_distance_ratio * extent)
     )
-    _, is_alike, is_rigid = compare_motion(window, poses)
-    is_always_rigid = np.asarray(is_alike.all(axis=0) & is_rigid.any(axis=0))[tuple(pairs.T)]
     seen_directions = np.argwhere(directions).tolist()
-    kept = pairs[~in_formation], pairs, pairs[~is_always_rigid]
+    kept = pairs[~in_formation], pairs
     return Connectivity(*(component_labels(n, [*each.tolist(), *seen_directions]) for each in kept))
 
 
-def compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bool_], NDArray[np.bool_]]:
+def compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bool_]]:
     """Compare the displacements of a window's n robots at the poses (N, 3), in each of its B blocks.
 
-    Returns the block of each odometry step, and two arrays (B, n, n). They tell whether two robots move alike within
-    the noise of their odometry, and whether they also both move, as a rigid formation does.
+    Returns the block of each odometry step, and whether two robots (B, n, n) both move, and alike within the noise of
+    their odometry, as a rigid formation does.
     """
     slots, owner, count = window.problem.slots, window.owner, len(window.layout)
     i, j, delta, information = window.problem.robot_odometry
@@ -90,7 +86,7 @@ def compare_motion(window: Window, poses: Array) -> tuple[Indices, NDArray[np.bo
     is_alike = apart <= motion_threshold(variance[:, :, None] + variance[:, None])
     # Slow robots hardly move apart in one block even if they drive in different directions.
     is_rigid = is_alike & (apart < OBSERVABILITY.max_offset_ratio * np.minimum(extent[:, :, None], extent[:, None]))
-    return block, is_alike, is_rigid & is_moving[:, :, None] & is_moving[:, None]
+    return block, is_rigid & is_moving[:, :, None] & is_moving[:, None]
 
 
 def _scatter(values: NDArray[np.inexact]) -> Array:

@@ -13,12 +13,6 @@ class ObservabilityTuning:
     """The search for the relative pose of two components starts once they have this many measurements between them."""
     contact_s: float = 30.0
     """Two robots that have not measured each other for this long are out of reach."""
-    motion_sigmas: float = 3.0
-    """A displacement is real if it exceeds this many standard deviations of the odometry."""
-    negligible_motion_m: float = 0.2
-    """A smaller displacement does not count, however precise the odometry is. Ranges cannot resolve it."""
-    certain_motion_m: float = 0.5
-    """A displacement of this size is real, however large the stated odometry noise is."""
     examined_keyframes: int = 60
     """Before two robots are merged, their relative motion is examined over this many of the newest keyframes."""
     max_offset_ratio: float = 0.35

@@ -15,6 +15,8 @@ from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
+import numpy as np
+
 from dgorl import _core, se2
 from dgorl.configuration import Configuration
 from dgorl.estimator.graph.component import Component
@@ -183,3 +185,9 @@ def propagate_team(
     poses, covariance = window.core.propagate(solution.poses, solution.covariance, considered, now)
     members = tuple(window.layout) + (WORLD_KEY,) * (window.world is not None)
     return TeamState(now, members, poses, covariance, window.core, solution, lambda: window)
+
+
+def move_covariance(covariance: Array, motion: Array) -> Array:
+    """Express covariances (..., 3, 3) of right perturbations at the poses that follow after ``motion`` (..., 3)."""
+    back = se2.adjoint(se2.inverse(motion))
+    return np.asarray(back @ covariance @ back.swapaxes(-1, -2))

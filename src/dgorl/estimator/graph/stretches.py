@@ -29,7 +29,7 @@ def with_stretches(view: MeasurementView, window: Window, *, is_calibrated: bool
     """Return the window with the model of long NLOS for its ranges, if its site has obstacles.
 
     Unless the offsets of the radios are known or among the variables (``is_calibrated``), a range that is always too
-    long may have a bias. The site then has obstacles only if links have jumped, or if radios report NLOS.
+    long may have a bias. The site then has obstacles only if its radios report NLOS.
     The model replaces the default kernel, so it does not apply if the user has chosen another.
     """
     assert window.core is not None
@@ -38,8 +38,7 @@ def with_stretches(view: MeasurementView, window: Window, *, is_calibrated: bool
         if s.kind != "range" or s.loss != OUTLIERS or not view.configuration.ranging.link_model:
             continue
         keys, reported = window.core.reported(RANGES)
-        bursts, total = window.core.count_nlos(RANGES)
-        if not is_calibrated and bursts + np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * total:
+        if not is_calibrated and np.count_nonzero(reported > UNREPORTED) < GRAPH.obstructed_share * len(reported):
             break
         links = window.link_numbers(s)
         ages = (keys[:, 0] - _accumulate_parked_time(window.problem, s, links, keys[:, 0])).round(5)

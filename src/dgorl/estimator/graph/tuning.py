@@ -29,7 +29,7 @@ class GraphTuning:
     """
 
     obstructed_share: float = 0.01
-    """A site has obstacles if at least this share of its ranges is evidently NLOS."""
+    """A site has obstacles if at least this share of its ranges is reported as NLOS."""
 
     max_joint_segments: int = 24
     """The largest number of trajectory segments that are processed together. Larger sets are split into parts."""

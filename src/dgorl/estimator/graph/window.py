@@ -15,12 +15,11 @@ from math import exp
 import numpy as np
 
 from dgorl import _core
-from dgorl.estimator.formation.stationary import count_stationary_steps
-from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import Component, Prior
 from dgorl.estimator.optimization.native import KERNELS
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import MODELS
+from dgorl.estimator.standstill import MOTION, count_stationary_steps
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
@@ -188,7 +187,7 @@ def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: 
     """Return the pose that fixes the gauge. A stationary robot is a poor one, because its heading swings all others."""
     spans = [(at, at + pin - first, n) for at, first, n in layout.values() if pin is not None and 0 <= pin - first < n]
     spans = spans or [(at, at, n) for at, _, n in layout.values()]
-    moving = (k for at, k, n in spans if np.ptp(poses[at : at + n, :2], axis=0).max() > OBSERVABILITY.certain_motion_m)
+    moving = (k for at, k, n in spans if np.ptp(poses[at : at + n, :2], axis=0).max() > MOTION.certain_motion_m)
     return next(moving, spans[0][1])
 
 

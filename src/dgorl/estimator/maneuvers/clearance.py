@@ -15,8 +15,8 @@ import numpy as np
 from dgorl.estimate import Blocked, Maneuver
 from dgorl.estimator.maneuvers.paths import Path, arcs, distances_along, positions
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, sigma_points
-from dgorl.estimator.maneuvers.text import SLOWEST_M_S
 from dgorl.estimator.maneuvers.tuning import TUNING
+from dgorl.estimator.output.maneuver_text import SLOWEST_M_S
 from dgorl.estimator.store.segments import SegmentKey
 
 Maneuvers = dict[SegmentKey, Maneuver]

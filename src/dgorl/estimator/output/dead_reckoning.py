@@ -15,15 +15,16 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.estimator.arrivals import RecentOdometry
+from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.gyro import GYRO
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Calibration, Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.estimator.store.segments import Row, Segment, SegmentKey, motion_values, odometry_row
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import Row, Segment, SegmentKey, is_missing, motion_values, odometry_row
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import Movement, YawRate
 from dgorl.se2 import Array
 
@@ -80,17 +81,6 @@ def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_s
     reported = calibrated_twist(segment, calibration, now)
     twist = in_stall(reported, has_gyro=segment.core.senses_turn(now)) if is_stalled else reported
     return twist, is_stalled and dist(twist, reported) > STATISTICS.filter.least_stall_speed
-
-
-def is_missing(segment: Segment, now: float) -> bool:
-    """Return whether a segment's odometry is later at ``now`` seconds than an ordinary network makes it."""
-    return now - segment.core.reported_until(now) > OUTPUT.missing_odometry_s
-
-
-def move_covariance(covariance: Array, motion: Array) -> Array:
-    """Express covariances (..., 3, 3) of right perturbations at the poses that follow after ``motion`` (..., 3)."""
-    back = se2.adjoint(se2.inverse(motion))
-    return np.asarray(back @ covariance @ back.swapaxes(-1, -2))
 
 
 class DeadReckoning:

@@ -17,8 +17,8 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimate import Estimate, Status, TeamFrameStatus, TeamPose
+from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
-from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_frame import (
     TeamFrame,
@@ -33,7 +33,8 @@ from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Parameter, Sensors
-from dgorl.estimator.store.segments import Segment, SegmentKey
+from dgorl.estimator.store.segments import Segment, SegmentKey, is_missing
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
@@ -112,7 +113,7 @@ class Successions:
         """Keep the succession that applies at ``settled`` seconds, because the data up to ``before`` is dropped."""
         found = self._find(frame, settled)
         self._settled_at = settled
-        oldest = settled - OUTPUT.missing_odometry_s
+        oldest = settled - STORE.missing_odometry_s
         self._cached = {stamp: each for stamp, each in self._cached.items() if stamp >= oldest}
         if found is not None:
             cores = {segment.key: segment.core for segment in self._view.segments}
@@ -173,7 +174,7 @@ class Successions:
         segments = [each for each in self._view.trajectories[reference].segments if each.key.begin <= now]
         for segment in reversed(segments):
             end = segment.core.reported_until(now)
-            if end < self._settled_at - OUTPUT.missing_odometry_s:
+            if end < self._settled_at - STORE.missing_odometry_s:
                 break
             if segment is not segments[-1] or is_missing(segment, now):
                 if end not in self._cached:

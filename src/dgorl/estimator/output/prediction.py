@@ -22,9 +22,9 @@ from dgorl.estimate import (
     TeamPose,
     remaining_maneuvers,
 )
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.graph.propagation import Relative, first_order, move_covariance, with_second_order
 from dgorl.estimator.output.beacons import without_heading
-from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, Twist, move_covariance
+from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, Twist
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
 from dgorl.estimator.sensors.odometry import top_speed

@@ -12,8 +12,8 @@ from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
 from dgorl.estimator.output.reasons import Reason, because
-from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -76,7 +76,7 @@ def blame_own_odometry(
 
     ``noise`` (3, 3) is the covariance of the ego's predicted motion in the ``age`` seconds since its last odometry.
     """
-    if age <= OUTPUT.missing_odometry_s:
+    if age <= STORE.missing_odometry_s:
         back = se2.adjoint(se2.inverse(seen.pose))
         covariance = with_second_order(seen.pose, first_order(seen.pose, seen.tangent - back @ noise @ back.T))
         if classify(ego, seen.pose, covariance, configuration)[0] is status:

@@ -19,6 +19,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.odometry import top_speed
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 
 _ANY_HEADING = np.diag([0.0, 0.0, UNIFORM_ANGLE_VARIANCE])
@@ -116,7 +117,7 @@ def explain_unfound_tags(
             name, observer, antenna = (b, a, of_a) if b in tags else (a, b, of_b)
             if name in names and observer not in tags and (kind != "bearing" or observer == a):
                 newest[name] = max(newest.get(name, -inf), stamp)
-                if now - stamp <= OUTPUT.missing_odometry_s:
+                if now - stamp <= STORE.missing_odometry_s:
                     sensors[name].add((kind, observer, antenna))
     found = {}
     for name in names:

@@ -24,14 +24,15 @@ from dgorl import _core, se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
+from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
-from dgorl.estimator.output.dead_reckoning import is_missing, move_covariance
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
+from dgorl.estimator.store.segments import Segment, SegmentKey, is_missing, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD, Covariance, FramePose
 from dgorl.se2 import Array
 
@@ -278,7 +279,7 @@ def _odometry_error(team: TeamNow, segment: Segment, now: float) -> float:
     """Return the share by which a robot's reported motion may differ from its estimated motion."""
     turn = "gyro_scale" if segment.core.uses_gyro(now) else "turn_scale"
     scales = (abs(team.parameters.value(name, segment.key.robot)) for name in ("speed_scale", turn))
-    return max(OUTPUT.least_odometry_error, *scales)
+    return max(TRACKING.least_odometry_error, *scales)
 
 
 def cancelling_noise(view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> Array:

@@ -20,14 +20,14 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
-from dgorl.estimator.fixes.sources import Verdicts
 from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
-from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.estimator.tracking.verdicts import Verdicts
 from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME
@@ -98,13 +98,20 @@ class TeamNow(Deferring):
 
 
 def hypothesis_set_now(
-    view: MeasurementView, hypothesis_set: HypothesisSet, now: float, faulty_robots: frozenset[SegmentKey]
+    view: MeasurementView,
+    hypothesis_set: HypothesisSet,
+    now: float,
+    faulty_robots: frozenset[SegmentKey],
+    blamed: frozenset[SegmentKey],
 ) -> HypothesisSetNow:
-    """Propagate the pose hypotheses of robots that are not localized yet to the time ``now`` in seconds."""
+    """Propagate the pose hypotheses of robots that are not localized yet to the time ``now`` in seconds.
+
+    The tracker suspects the ``faulty_robots``, and the search has ``blamed`` others.
+    """
     return HypothesisSetNow(
         tuple(hypotheses_now(view, hypothesis_set, now)),
         hypothesis_set.motion,
-        hypothesis_set.faulty | (faulty_robots & hypothesis_set.segments),
+        blamed | (faulty_robots & hypothesis_set.segments),
         [pair for pair in hypothesis_set.accepted_pairs if not faulty_robots & set(pair)],
     )
 
@@ -135,7 +142,7 @@ def optimized_graph(
             column = names.index(b)
             adjacency[row, column] += 1
             adjacency[column, row] += 1
-            if stamp > state.stamp - OUTPUT.edge_age_s:
+            if stamp > state.stamp - TRACKING.edge_age_s:
                 recent.append(Edge(a, b, scalars.kind, float(stamp), *map(float, values)))
     newest = {(edge.a, edge.b, edge.kind): edge for edge in recent}
     edges = tuple(newest.values())
@@ -146,7 +153,7 @@ def optimized_graph(
 
 def _left_out_ranges(state: TeamState) -> tuple[tuple[float, str, str, LinkState], ...]:
     """Return the timestamp, both robots and the link state of each recent range that was left out as NLOS or stale."""
-    rows = state.core.discarded(list(BY_NAME).index("range"), state.stamp - OUTPUT.edge_age_s)
+    rows = state.core.discarded(list(BY_NAME).index("range"), state.stamp - TRACKING.edge_age_s)
     return tuple(
         (stamp, state.members[a].robot, state.members[b].robot, LinkState.STALE if is_stale else LinkState.NLOS)
         for a, b, stamp, is_stale in rows

@@ -9,11 +9,6 @@ from dataclasses import dataclass
 class OutputTuning:
     """Values that are the same for every team. Settings that users choose are in ``Configuration``."""
 
-    missing_odometry_s: float = 1.0
-    """Odometry that is later than this is missing, and the robot is then located as a tag.
-
-    An ordinary network delays it by up to two updates. A prediction over that time is about as good as a range.
-    """
     prediction_overlap_s: float = 1.5
     """A prediction also reads this many seconds of the odometry that its update used, for twists and gyro biases."""
     different_clocks_s: float = 60.0
@@ -38,10 +33,6 @@ class OutputTuning:
     range_margin_sigmas: float = 3.0
     range_margin_m: float = 0.3
     """A clear range errs by at most this many of its σ, plus this much for its slow error and its unknown offset."""
-    reported_widening: float = 2.0
-    """A peer's reason names a covariance that the innovations have widened by more than this factor."""
-    edge_age_s: float = 5.0
-    """The published graph lists only measurements that are at most this many seconds old."""
     chain_lever_arm_m: float = 20.0
     """The lever arm in meters that converts heading σ to position σ when chains of relative poses are compared."""
     kept_frame_poses: int = 32
@@ -51,8 +42,6 @@ class OutputTuning:
 
     Locating the reference again takes about half that time.
     """
-    least_odometry_error: float = 0.05
-    """The share of a robot's reported motion that is uncertain even if its estimated scales are 1."""
     min_chain_weight: float = 0.05
     """The smallest covariance intersection weight of one relative pose in a chain, as a fraction of the largest.
 

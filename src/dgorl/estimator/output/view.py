@@ -10,15 +10,15 @@ from math import hypot, inf, radians, sqrt
 import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
+from dgorl.estimator.admission.tuning import ADMISSION
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
-from dgorl.estimator.formation.stationary import is_stationary
 from dgorl.estimator.graph.propagation import Relative, TeamState, first_order
-from dgorl.estimator.maneuvers.text import describe
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
 from dgorl.estimator.output.dead_reckoning import Twist, actual_twist
+from dgorl.estimator.output.maneuver_text import describe
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import relative_velocity, twist_of
 from dgorl.estimator.output.range_bounds import RecentRanges
@@ -26,7 +26,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
-from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.tuning import TRACKING
@@ -334,7 +334,7 @@ class RobotView:
         status, reason = self._classify(seen, has_heading=not segment.key.beacon)
         if reason.code is ReasonCode.OWN_ODOMETRY_LATE and (status is Status.UNOBSERVABLE or not segment.key.beacon):
             return self._with_pose(segment, seen, status, reason, age)
-        if self._state is not None and self._state.widening > OUTPUT.reported_widening:
+        if self._state is not None and self._state.widening > TRACKING.reported_widening:
             status = Status.POSITION if segment.key.beacon and status is Status.TRACKED else status
             reason = because(ReasonCode.MODEL_MISMATCH, factor=sqrt(self._state.widening))
             return self._with_pose(segment, seen, status, reason, age)
@@ -483,7 +483,7 @@ def _as_relative(mode: PeerHypothesis) -> Relative:
 def _widen_searched(mode: PeerHypothesis) -> Relative:
     """Return a pose that only the search has. A graph's covariance is too small, so it is widened as in a handover."""
     pose, covariance, tangent = _as_relative(mode)
-    factor = TRACKING.replay_variance_factor
+    factor = ADMISSION.replay_variance_factor
     return limit_to_uniform_heading(Relative(pose, factor * covariance, factor * tangent))
 
 

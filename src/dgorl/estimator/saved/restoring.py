@@ -9,20 +9,20 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.calibration.update import calibrate
+from dgorl.estimator.admission.admit import Origin, Proposal, admit
+from dgorl.estimator.calibrating import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.formation.stationary import is_stationary
+from dgorl.estimator.evidence.tracked import report_members
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Step
-from dgorl.estimator.graph.marginalization import prior_from_covariance
+from dgorl.estimator.life_cycle.sources import SourceRecord, Sources, SourceState
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.saved.state import SavedComponent, SavedMember, SavedState
 from dgorl.estimator.sensors.models import TEAM, Calibration, Learned, Parameter
+from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, checkpoint_due, checkpoint_settled
-from dgorl.estimator.tracking.handover import start_track
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.tracking.tuning import TRACKING
 
 
 class Restoration(NamedTuple):
@@ -56,20 +56,22 @@ def plan_restoration(state: SavedState, configuration: Configuration, now: float
 
 
 def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Checkpoint:
-    """Return the first checkpoint. Its robots are unproven, and every pose counts as a jump."""
+    """Return the first checkpoint. Its robots are on trial, and every pose counts as a jump."""
     state = restoration.state
     stamp = restoration.stamp
     # Sensors hardly drift while they are switched off, so the calibration counts as new.
     learned = {robot: Learned(stamp, _as_calibration(robot, own)) for robot, own in state.calibration.items()}
     jumps = {(a, b): count + 1 for a, b, count in state.jumps}
-    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, distrusted=dict(state.distrusted))
+    sources = Sources({robot: SourceRecord(SourceState.DISTRUSTED, since) for robot, since in state.distrusted})
+    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, sources=sources)
     step = Step.at(checkpoint.applied_to(view), stamp)
     failures = Failures()
     tracks = []
     for component in state.components:
         with failures.guard(()):
             tracks.append(_restore_track(step, component, has_other_sensors=state.has_other_sensors))
-    return calibrate(replace(checkpoint, tracks=tuple(filter(None, tracks))), step.view, searches=False)
+    restored = report_members(replace(checkpoint, tracks=tuple(filter(None, tracks))), given=set())
+    return calibrate(restored, step.view, searches=False)
 
 
 def _as_calibration(robot: str, moments: Mapping[str, tuple[float, float]]) -> Calibration:
@@ -87,19 +89,19 @@ def _restore_track(step: Step, saved: SavedComponent, *, has_other_sensors: bool
     saved = saved.among(keys)
     if len(saved.members) + saved.has_world < 2:
         return None
-    covariance = saved.covariance
-    # The correlation with the calibration is lost, which matters as the robots drive on.
-    if not all(is_stationary(current[key], now - CHECKPOINT_INTERVAL, now) for key in keys.values()):
-        covariance *= TRACKING.linked_variance_factor
-    if has_other_sensors:
-        is_robot = [not keys[each.name].beacon for each in saved.members]
-        covariance += np.diag(np.outer(is_robot, TRACKING.replay_sigmas).ravel() ** 2)
     keyframe = round(now * KEYFRAMES_PER_SECOND)
     paths = {keys[each.name]: PoseSequence(keyframe, np.array([each.pose])) for each in saved.members}
     if saved.has_world:
         paths[WORLD_KEY] = WORLD_POSES
-    poses = np.concatenate([path.poses for path in paths.values()])
-    prior = prior_from_covariance(keyframe, list(paths), poses, np.pad(covariance, (0, 3 * saved.has_world)))
-    track = start_track(step.view, Component(paths, (prior,), covariance=covariance), now, None, now)
-    sources = ((keys[each.name], has_heading) for each in saved.members for has_heading in each.sources)
-    return track.with_sources(sources, are_awaited=False).as_origin()
+    # The correlation with the calibration is lost, which matters as the robots drive on.
+    is_parked = all(is_stationary(current[key], now - CHECKPOINT_INTERVAL, now) for key in keys.values())
+    proposal = Proposal(
+        Origin.SAVED_STATE,
+        Component(paths, covariance=saved.covariance),
+        now,
+        optimistic=None if is_parked else saved.covariance,
+        has_other_sensors=has_other_sensors,
+        sources=[(keys[each.name], has_heading) for each in saved.members for has_heading in each.sources],
+    )
+    track = admit(step.view, proposal)
+    return track.as_origin() if isinstance(track, Track) else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.life_cycle.robots import State
 from dgorl.estimator.saved.state import SavedComponent, SavedMember, SavedState, pack
 from dgorl.estimator.sensors.models import TEAM, Learned
 from dgorl.estimator.store.segments import SegmentKey
@@ -34,7 +35,7 @@ def save_state(checkpoint: Checkpoint, view: MeasurementView, began: float, *, h
         calibration,
         jumps,
         has_fixes,
-        distrusted=tuple(sorted(checkpoint.distrusted.items())),
+        distrusted=tuple(sorted(checkpoint.sources.distrusted.items())),
         noise=checkpoint.noise,
     )
 
@@ -43,11 +44,11 @@ def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> 
     now = track.stamp
     keys = track.component.segments
     current = [k for k, key in enumerate(keys) if track.paths[key].last == now * KEYFRAMES_PER_SECOND]
-    kept = [k for k in current if keys[k] not in checkpoint.health.inconsistent]
+    kept = [k for k in current if keys[k] not in checkpoint.robots.inconsistent]
     poses, covariance = track.graph_state(view)
 
     def save_member(key: SegmentKey, pose: Array) -> SavedMember:
-        is_unconfirmed = key in track.unconfirmed and not view.core_of(key).is_off(now)
+        is_unconfirmed = checkpoint.robots[key].state is State.UNCONFIRMED and not view.core_of(key).is_off(now)
         sources = tuple(each.has_heading for each in track.verdicts.accepted if each.key == key)
         return SavedMember(
             key.robot, key.epoch, tuple(pose.tolist()), view.seen_until(key, now), is_unconfirmed, sources

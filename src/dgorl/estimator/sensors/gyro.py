@@ -17,11 +17,12 @@ from typing import NamedTuple
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings, presumed_turn_scale
 from dgorl.estimator.sensors.parameter import ParameterModel
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
-from dgorl.estimator.tracking.statistics import STATISTICS
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
+from dgorl.sensing.rest import is_parked
 from dgorl.sensing.stuck_gyro import GyroRun
 from dgorl.sensing.witness import TeamData
 
@@ -39,7 +40,7 @@ class GyroModel:
     hold_s: float = 0.5
     """A sample holds until the next one, but at most this long. A longer silence is a dropout."""
     stationary_speed: float = 1e-3
-    """Odometry below this speed, in m/s and in rad/s, reports that the robot is stationary."""
+    """The bias is measured only below this speed in m/s, because a slow turn would pass for a bias."""
     least_turning: float = 0.5
     """In a gyro dropout, wheel turns are rescaled to match the gyro once it has measured this much turning, in rad."""
     stationary_sigmas: float = 4.0
@@ -255,7 +256,7 @@ def _watch_for_repeats(
 def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
     """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
     duration, before = odometry.end - odometry.start, state.undisturbed
-    if not _reports_standstill(odometry):
+    if not is_parked(odometry, GYRO.stationary_speed):
         if before is not None:
             before = before._replace(driven_s=before.driven_s + duration)
             state = state._replace(undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
@@ -376,11 +377,6 @@ def _mean_rate(samples: list[tuple[float, float]], start: float, end: float) -> 
         held = max(until - max(stamp, start), 0.0)
         angle, covered = angle + rate * held, covered + held
     return angle / covered if covered >= (end - start) / 2 else None
-
-
-def _reports_standstill(odometry: Movement) -> bool:
-    motion = max(abs(_chord(odometry)), abs(_turn(odometry)))
-    return motion < GYRO.stationary_speed * (odometry.end - odometry.start)
 
 
 def after_breaks(epoch: int, breaks: int) -> int:

@@ -25,7 +25,7 @@ from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.estimator.sensors.priors import Spread, presumed_class, spread_of
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME

@@ -9,7 +9,7 @@ from typing import Any
 
 from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.sensors.parameter import ParameterModel
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 
 # Wheels that skid report far more than the true turn, both while driving and on the spot.
 _TURN = ParameterModel(group="turn_scale", settings=("motion.angular_scale",), tail=3.0, tail_odds=(0.02, 0.02))

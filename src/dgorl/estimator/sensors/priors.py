@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from dgorl.configuration import Configuration, Priors, supplied_names
 from dgorl.estimator.sensors.odometry import declared_type
-from dgorl.estimator.tracking.statistics import OdometryClass, TrackerStatistics
+from dgorl.estimator.sensors.statistics import OdometryClass, TrackerStatistics
 
 _SCALED_BY = {
     "turn_asymmetry": "turn_scale",

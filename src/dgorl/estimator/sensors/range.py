@@ -1,4 +1,4 @@
-"""The calibration parameters of ranges, such as those of UWB radios. The core's link model handles NLOS bursts."""
+"""The calibration parameters of ranges, such as those of UWB radios. The core's link model handles NLOS."""
 
 from __future__ import annotations
 

@@ -224,3 +224,8 @@ def find_pose_segments(
     if reference != WORLD_KEY and abs(stamp_a - stamp_b) > 1 / KEYFRAMES_PER_SECOND:
         return None
     return reference, robot, stamp_a, stamp_b
+
+
+def is_missing(segment: Segment, now: float) -> bool:
+    """Return whether a segment's odometry is later at ``now`` seconds than an ordinary network makes it."""
+    return now - segment.core.reported_until(now) > STORE.missing_odometry_s

@@ -49,8 +49,8 @@ from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
 from dgorl.sensing.radio import antennas_of, needs_origin
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
-    from dgorl.estimator.sensors.height import Heights
     from dgorl.estimator.store.beacons import Beacons
+    from dgorl.estimator.store.heights import Heights
 
 
 ORIGIN_INDEX = 255
@@ -376,7 +376,7 @@ class MeasurementStore:
         return self._note_change(robot, fused, -inf)
 
     def _heights_of(self, robot: str) -> Heights:
-        from dgorl.estimator.sensors.height import Heights
+        from dgorl.estimator.store.heights import Heights
 
         return self.heights.setdefault(robot, Heights(robot))
 

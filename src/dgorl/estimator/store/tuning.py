@@ -15,6 +15,11 @@ class StoreTuning:
     """The maximum number of measurements of one kind per second that a robot contributes about all its peers."""
     exchange_gap_s: float = 5.0
     """Reports of one exchange follow each other within this time. A later report with that number is a new exchange."""
+    missing_odometry_s: float = 1.0
+    """Odometry that is later than this is missing, and the robot is then located as a tag.
+
+    An ordinary network delays it by up to two updates. A prediction over that time is about as good as a range.
+    """
     start_delay_s: float = 10.0
     """A known initial pose applies only if odometry begins within this time. After that, the robot may have moved."""
     beacon_hold_s: float = 60.0

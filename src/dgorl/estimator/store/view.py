@@ -25,8 +25,8 @@ from dgorl.measurements import START_SIGMA, WORLD, Fix, RelativePose
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
-    from dgorl.estimator.sensors.height import Heights
     from dgorl.estimator.store.beacons import Beacons
+    from dgorl.estimator.store.heights import Heights
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)

@@ -2,7 +2,7 @@
 
 The filter itself, a mixture of extended Kalman filters, is in ``cpp/dgorl/tracking``. Start with ``track``.
 
-- ``statistics`` holds what it assumes about sensors, ``priors`` applies that to a team, and ``model`` tells the core.
-- ``handover`` starts a track from the factor graph of a newly merged component, by replay.
-- ``follow`` runs the tracks of a checkpoint to a later time, and merges those that relative poses link.
+- ``priors`` applies ``sensors.statistics`` to a team, and ``model`` tells the core.
+- ``start`` begins a track, or adds members to one.
+- ``verdicts`` reads its judgment of fixes, and ``tags`` chooses the radios that it follows without odometry.
 """

@@ -19,10 +19,10 @@ from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.sensors.models import GYRO_PARAMETERS, ODOMETRY_PARAMETERS, OFFSETS, SHARED, Calibration, Parameter
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.priors import supplied_sigma
+from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.priors import Circumstances, ClassNoise, ClassPriors, Prior, TeamPriors
-from dgorl.estimator.tracking.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
@@ -257,7 +257,7 @@ def _antenna_offset_sigma(configuration: Configuration, statistics: TrackerStati
 def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int], known: Noise | None) -> CoreSource:
     shift, gain, delay = (index.get(Parameter(name, ()), -1) for name in SHARED.get(kind.name, ("", "", "")))
     is_paired = kind.name in OFFSETS and OFFSETS[kind.name].of_pair
-    can_be_blocked = kind.link_model(team.configuration) is LinkModel.BURSTS
+    can_be_blocked = kind.link_model(team.configuration) is LinkModel.RANGES
     # In RSSI, shadowing covers the offset of a link.
     has_offset = kind.name == "range" and team.configuration.calibration is True and not team.is_declared
     offset = team.statistics.link_offset_m**2 if has_offset else 0.0

@@ -25,7 +25,7 @@ from dgorl.estimator.sensors.models import (
 )
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_class, spread_of, supplied_sigma
-from dgorl.estimator.tracking.statistics import OdometryClass, TrackerStatistics
+from dgorl.estimator.sensors.statistics import OdometryClass, TrackerStatistics
 
 _TURN_SCALES = ("turn_scale", "spot_turn_scale")
 _BY_CLASS = ("speed_scale", *_TURN_SCALES, "turn_asymmetry", "curvature", "yaw_rate_bias", "lag")

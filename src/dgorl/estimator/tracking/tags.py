@@ -7,11 +7,10 @@ from collections.abc import Collection, Iterable, Sequence, Set
 import numpy as np
 
 from dgorl.estimator.graph.component import Component, PoseSequence
-from dgorl.estimator.output.dead_reckoning import is_missing
-from dgorl.estimator.store.segments import Segment
+from dgorl.estimator.store.segments import Segment, is_missing
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
-from dgorl.estimator.tracking.handover import start_track
+from dgorl.estimator.tracking.start import start_track
 from dgorl.estimator.tracking.track import Run, Track
 
 

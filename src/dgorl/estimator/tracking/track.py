@@ -11,13 +11,11 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.fixes.sources import Verdicts, read_verdicts
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, Step, links_within
 from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance, restrict_priors
 from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
-from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.accidents import Accident, Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
@@ -28,6 +26,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.estimator.tracking.verdicts import Verdicts, read_verdicts
 from dgorl.runtime.deferred import cached
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS
@@ -127,7 +126,7 @@ class Track:
         inputs = view.sensors.tagged_robots, *map(view.core_of, self.component.segments)
         if not links and not view.heights and inputs in self._loaded:
             return self._loaded[inputs]
-        recent = Component(clip(self.paths, floor((self.stamp - OUTPUT.edge_age_s) * KEYFRAMES_PER_SECOND)))
+        recent = Component(clip(self.paths, floor((self.stamp - TRACKING.edge_age_s) * KEYFRAMES_PER_SECOND)))
         labeled = view.leaving_out(self.left_out.adding(self.labels.rows))
         loaded = load_into_core(labeled, replace(recent, links=links_within(recent, links)))
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
@@ -178,12 +177,6 @@ class Track:
         snapshots = restrict_priors(part.snapshots, members)
         paths = {key: path for key, path in part.paths.items() if key in members}
         return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
-
-    def without_driven_unseen(self, view: MeasurementView, now: float) -> Track | None:
-        """Return the track without the robots that seemed to be off, but drove and are back by ``now`` seconds."""
-        if not view.absences:
-            return self
-        return self.without([key for key in self.component.segments if view.has_driven_unseen(key, self.stamp, now)])
 
     def with_sources(self, sources: Iterable[tuple[SegmentKey, bool]], *, are_awaited: bool) -> Track:
         """Return the track whose world frame rests on some members' fixes, which have a heading or not.
@@ -319,7 +312,7 @@ class Run:
     @cached
     def window(self) -> _core.Window:
         """The last seconds of the sliding window in the core, with the poses and labels of the best hypothesis."""
-        return self.core.window(self.loaded, min(self.track.stamp, self.stamp - OUTPUT.edge_age_s))
+        return self.core.window(self.loaded, min(self.track.stamp, self.stamp - TRACKING.edge_age_s))
 
     def conclude(self) -> Track:
         """Return the track that continues from the end of this run."""

@@ -5,10 +5,9 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from dgorl.estimator.expansion.agreement import has_same_position, is_well_determined, select_linear_pairs
+from dgorl.estimator.expansion.agreement import has_same_position, select_linear_pairs
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.graph.component import Component, PoseSequence
-from dgorl.estimator.health.fit import Misfits
 from dgorl.estimator.store.segments import SegmentKey
 
 A, B = (SegmentKey(name, 0, 0.0) for name in "ab")
@@ -31,17 +30,16 @@ def test_the_arbitrary_heading_of_a_stationary_robot_does_not_prevent_confirmati
 def test_a_blamed_robot_is_never_accepted():
     component = pair_at([10.0, 0.0, 0.0], 10)
 
-    def accepted(misfits):
+    def accepted(*unfit):
         hypotheses = (Hypothesis(component, 0.0, 1.0, component, 0.0),)
-        return HypothesisSet(0, ((A,), (B,)), hypotheses, {(A, B): 9}, misfits=misfits).accepted_pairs
+        return HypothesisSet(0, ((A,), (B,)), hypotheses, {(A, B): 9}, unfit=frozenset(unfit)).accepted_pairs
 
-    assert accepted(Misfits()) == [(A, B)]
-    assert not any(accepted(Misfits(blamed={B: count})) for count in range(1, 9))
+    assert accepted() == [(A, B)]
+    assert not accepted(B)
 
 
 @pytest.mark.parametrize(("neighbor_x", "is_linear"), [(5.0, True), (38.0, False)])
 def test_a_newcomer_must_be_well_determined_for_its_nearest_neighbor(neighbor_x, is_linear):
     poses = np.array([[[0.0, 0.0, 0.0], [neighbor_x, 0.0, 0.0], [40.0, 0.0, 0.0]]])
     optima = SimpleNamespace(relative=poses, covariance=np.diag([0.0] * 6 + [0.01, 4.0, 0.01])[None])
-    assert is_well_determined(optima, 0, 2)
     assert select_linear_pairs(optima, np.array([0, 0, 1]), [(0, 2)]) == [(0, 2)] * is_linear

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.expansion.agreement import agreement, is_well_determined, pair_relative, select_distinct
+from dgorl.estimator.expansion.agreement import agreement, pair_relative, select_distinct, select_linear_pairs
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct, probabilities, select_new_optima
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -140,7 +140,7 @@ def test_the_covariance_of_a_pair_matches_samples(seed):
 def is_determined(distance: float, covariance: Array) -> bool:
     optima = one_robot(along_x(distance), 1.0, [0.0])
     optima.covariance[0, 3:, 3:] = covariance
-    return is_well_determined(optima, 0, 1)
+    return bool(select_linear_pairs(optima, np.arange(2), [(0, 1)]))
 
 
 def test_a_pair_is_well_determined_if_either_robot_can_locate_the_other():

@@ -42,7 +42,7 @@ def merged_team(sensors: tuple[str, ...]) -> tuple[Team, Component, Calibration]
     team.update(NOW)
     checkpoint = team._cache.checkpoint(CHECKPOINT)
     view = team.history.view.with_sensors(checkpoint.sensors(team.configuration))
-    components = grow(view, checkpoint.components, WINDOW_START, NOW, checkpoint.health.valid_from)
+    components = grow(view, checkpoint.components, WINDOW_START, NOW, checkpoint.robots.valid_from)
     nominal = replace(checkpoint.calibration, values=0.0 * checkpoint.calibration.values)  # where the search begins
     return team, next(c for c in components if len(c.sequences) == 3), nominal
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from dgorl import Fix
+from dgorl import Fix, RelativePose
 from dgorl.estimator.saved.state import SavedComponent, SavedMember, SavedState
 from dgorl.protocol.journal.carry_over import carry_over
 from dgorl.protocol.journal.schema import Run
@@ -49,3 +49,70 @@ def test_a_new_key_discards_only_the_calibration_of_its_robot():
 
 def test_a_journal_without_keys_keeps_the_calibration():
     assert carry_over(replace(RUN, keys={}), RUN) == STATE
+
+
+@pytest.mark.parametrize(
+    "settings", [{"origin": [48.0, 11.0]}, {"origin_yaw": 0.5}, {"clock": "estimated"}, {"beacons": {"b1": [0.0, 0.0]}}]
+)
+def test_a_changed_site_discards_the_poses_but_not_the_calibration(settings):
+    state = carry_over(RUN, replace(RUN, settings=RUN.settings | settings))
+    assert (state.components, state.calibration) == ((), CALIBRATION)
+    assert state.has_fixes == ("origin" not in next(iter(settings)))
+
+
+def test_only_a_new_initial_pose_discards_the_poses():
+    started = replace(RUN, starts=(RelativePose("world", "r1", 0.0, 1.0, 2.0, 0.5, (1, 0, 0, 1, 0, 1), prior=True),))
+    assert carry_over(RUN, started).components == ()
+    assert carry_over(started, started) == carry_over(started, RUN) == STATE
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "motion",
+        "radio",
+        "ranging",
+        "bearings",
+        "priors",
+        "calibration",
+        "corrections",
+        "antennas",
+        "devices",
+        "odometry",
+    ],
+)
+def test_changed_sensors_discard_the_calibration_and_widen_the_poses(name):
+    state = carry_over(RUN, replace(RUN, settings=RUN.settings | {name: {"r1": 1}}))
+    assert state == replace(STATE, calibration={}, has_other_sensors=True)
+
+
+def test_a_robot_that_is_added_or_retired_changes_nothing_for_the_others():
+    assert (
+        carry_over(RUN, replace(RUN, robots=("r1", "r2", "r3"), settings=RUN.settings | {"devices": {"r3": 1}}))
+        == STATE
+    )
+    distrusted = replace(RUN, state=replace(STATE, distrusted=(("r1", 5.0), ("r2", 6.0))))
+    state = carry_over(distrusted, replace(RUN, robots=("r2",)))
+    assert (state.members, state.jumps, state.distrusted) == ([], (), (("r2", 6.0),))
+    assert state.calibration.keys() == {"r2"}
+    assert carry_over(RUN, replace(RUN, robots=("r1",))).jumps == ()
+
+
+def test_a_new_survey_among_surveyed_beacons_discards_the_poses_and_the_distrust():
+    saved = replace(
+        RUN, settings=RUN.settings | {"beacons": {"b1": [0, 0]}}, state=replace(STATE, distrusted=(("r1", 5.0),))
+    )
+    state = carry_over(saved, replace(saved, settings=saved.settings | {"docks": {"left": MOVED}}))
+    assert (state.components, state.distrusted) == ((), ())
+
+
+def test_the_docks_of_all_earlier_surveys_stay_outdated():
+    first = replace(RUN, settings={"docks": {"left": MOVED}})
+    state = carry_over(
+        replace(first, state=carry_over(RUN, first)), replace(RUN, settings={"docks": {"left": [9, 9, 0]}})
+    )
+    assert set(state.outdated.docks) == {tuple(LEFT), tuple(RIGHT), tuple(MOVED)}
+
+
+def test_nothing_is_carried_over_without_a_state():
+    assert carry_over(None, RUN) is carry_over(replace(RUN, state=None), RUN) is None

@@ -24,8 +24,6 @@ from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component, Step, single_component
-from dgorl.estimator.health.fit import find_contradicted
-from dgorl.estimator.health.residuals import Residuals
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
@@ -130,19 +128,6 @@ def reseed(shapes: Shapes, reflections: Reflections) -> Array:
     return np.array([arrangement for _, arrangement in arrangements]).reshape(-1, shapes.size, 3)
 
 
-def regrow(shapes: Shapes, placed: list[int]) -> Array:
-    """Return variations (B, m, 3) of a hypothesis, with new poses for all rigid trajectories not listed in ``placed``.
-
-    The m trajectories in ``shapes`` must share one frame.
-    """
-    if len(placed) < 2:
-        return np.zeros((0, shapes.size, 3))
-    found = add_remaining_bodies(shapes, np.zeros((1, shapes.size, 3)), np.zeros(1), placed, SEARCH.reseed_candidates)
-    return np.array([relative_to_first(arrangement) for arrangement in found[: SEARCH.max_candidate_graphs]]).reshape(
-        -1, shapes.size, 3
-    )
-
-
 def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
     """Return random displacements (count, m, 3) of the m rigid trajectories of the hypothesis ``best``.
 
@@ -165,7 +150,7 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
     """Return initial guesses (B, N, 3) that are variations of the best optimum.
 
     They are its mirror image, mirror images of some of its robots, random samples around it, and new poses for single
-    robots. Robots that the measurements contradict are also searched for again together.
+    robots.
     """
     near = shapes_of(graph, optima.poses[0], graph.drift(), step.seed)
     reflections = Reflections(near)
@@ -175,9 +160,6 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
         sample_near(near, optima[[0]], SEARCH.warm_samples),
         reseed(near, reflections),
     ]
-    contradicted = find_contradicted(Residuals.of(graph.window_at(optima.values[0]), optima.poses[0]), graph.bodies)
-    if contradicted:
-        poses_by_body.append(regrow(near, [b for b, keys in enumerate(graph.bodies) if not contradicted & set(keys)]))
     return near.starts(np.concatenate(poses_by_body))
 
 

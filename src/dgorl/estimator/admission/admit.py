@@ -1,0 +1,140 @@
+"""The one way into a track. It widens proposed poses, judges them, and says why it refuses them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Sequence, Set
+from dataclasses import dataclass, replace
+from enum import Enum
+from itertools import combinations
+
+import numpy as np
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.admission.handover import find_continued, hand_over, spread_by_calibration
+from dgorl.estimator.expansion.agreement import has_other_position
+from dgorl.estimator.graph.component import CoarsePose, Component
+from dgorl.estimator.graph.marginalization import prior_from_covariance
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.start import start_track
+from dgorl.estimator.tracking.track import Track
+from dgorl.se2 import Array
+
+_LOG = logging.getLogger("dgorl.estimator")
+
+
+class Origin(Enum):
+    """Where proposed poses come from."""
+
+    SEARCH = "the search"
+    LINKS = "known or measured poses"
+    FIXES = "fixes"
+    RESTART = "a restart"
+    SAVED_STATE = "the saved state"
+
+
+class Refusal(Enum):
+    """Why proposed poses are not admitted."""
+
+    UNDETERMINED = "the measurements leave a pose undetermined"
+    STRAYED = "the tracker's replay ends far from them"
+    TOO_UNCERTAIN = "they are too uncertain"
+    HAS_DRIVEN = "the robot drove while it seemed to be switched off"
+
+
+@dataclass(frozen=True)
+class Proposal:
+    """The newest poses of a ``component`` at ``stamp`` seconds. It continues the largest of the tracks ``before``."""
+
+    origin: Origin
+    component: Component
+    stamp: float
+    before: Sequence[Track] = ()
+    optimistic: Array | None = None
+    """The part of the component's covariance that ignores a correlation. The search's covariance is computed anew."""
+    has_other_sensors: bool = False
+    """Whether the poses were found with other settings of the sensors."""
+    coarse: Sequence[CoarsePose] = ()
+    sources: Sequence[tuple[SegmentKey, bool]] = ()
+    """The members whose fixes give the world frame, each with whether these have a heading."""
+    is_awaited: bool = False
+    """Whether the ranges must confirm the poses of these members."""
+    judged_at: float | None = None
+    """The measurements up to this time in seconds show which sensors the team has. The default is ``stamp``."""
+
+
+def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
+    """Return the track that has the proposed poses, or the reason against it. The parts then stay apart."""
+    component = proposal.component
+    try:
+        if proposal.origin is not Origin.SEARCH:
+            return _start(view, proposal).with_sources(proposal.sources, are_awaited=proposal.is_awaited)
+        track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
+    except Undetermined:
+        return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)
+    if _has_strayed(track, component, new):
+        return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED)
+    return track
+
+
+def readmit_restarted(view: MeasurementView, track: Track, now: float) -> Track | None:
+    """Return a track without the robots that are back by ``now`` seconds, but whose pose cannot have lasted.
+
+    The others keep their place in it, and the ranges must confirm them. The result is None if no two members remain.
+    """
+    if not view.absences:
+        return track
+    driven = [key for key in track.component.segments if view.has_driven_unseen(key, track.stamp, now)]
+    if driven:
+        refuse(Origin.RESTART, driven, now, Refusal.HAS_DRIVEN)
+    return track.without(driven)
+
+
+def refuse(origin: Origin, keys: Iterable[SegmentKey], stamp: float, refusal: Refusal) -> Refusal:
+    """Log why the poses of some segments are refused at ``stamp`` seconds, and return that reason."""
+    names = ", ".join(sorted(key.robot for key in keys))
+    _LOG.debug("At %.1f s, the poses of %s from %s are refused: %s.", stamp, names, origin.value, refusal.value)
+    return refusal
+
+
+def _start(view: MeasurementView, proposal: Proposal) -> Track:
+    """Return the track of poses that need no replay, because they depend little on the calibration."""
+    component = replace(proposal.component, covariance=_widen(proposal))
+    if proposal.origin is Origin.SAVED_STATE:
+        component = _with_own_prior(component, proposal.stamp)
+    earlier = find_continued(component, proposal.before)
+    if earlier is not None:
+        earlier = earlier.without(earlier.paths.keys() - component.sequences.keys())
+    judged_at = proposal.stamp if proposal.judged_at is None else proposal.judged_at
+    return start_track(view, component, proposal.stamp, earlier, judged_at)
+
+
+def _widen(proposal: Proposal) -> Array:
+    covariance = proposal.component.covariance
+    assert covariance is not None
+    if proposal.optimistic is not None:
+        covariance = covariance + (STATISTICS.optimism_factor - 1.0) * proposal.optimistic
+    if proposal.has_other_sensors:
+        covariance = covariance + spread_by_calibration([not key.beacon for key in proposal.component.segments])
+    return covariance
+
+
+def _with_own_prior(component: Component, stamp: float) -> Component:
+    """Return a component without any past, whose sliding window begins with its present poses."""
+    assert component.covariance is not None
+    poses = np.concatenate([component.sequences[key].poses for key in component.members])
+    covariance = np.pad(component.covariance, (0, 3 * component.has_world))
+    prior = prior_from_covariance(round(stamp * KEYFRAMES_PER_SECOND), component.members, poses, covariance)
+    return replace(component, priors=(prior,))
+
+
+def _has_strayed(track: Track, component: Component, new: Set[SegmentKey]) -> bool:
+    """Return whether a replay has ended with one of the ``new`` members far from the search's solution.
+
+    Both have used the same measurements. These then allow a curved set of poses, of which each has found only a part.
+    """
+    pairs = (pair for pair in combinations(component.segments, 2) if not new.isdisjoint(pair))
+    return any(has_other_position(component, track.component, pair) for pair in pairs)

@@ -1,0 +1,85 @@
+"""Reports where the team and the fixes of a robot disagree."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from dataclasses import replace
+
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.life_cycle.robots import Evidence
+from dgorl.estimator.life_cycle.sources import SourceEvidence, Sources, SourceState
+from dgorl.estimator.life_cycle.tuning import LIFE_CYCLE
+from dgorl.estimator.removal import remove_robots
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.track import Run
+from dgorl.estimator.tracking.verdicts import Verdicts
+from dgorl.sensing.faults import SensorFault, moved_world, wrong_fixes
+
+
+def find_verdicts(runs: Sequence[Run]) -> Verdicts:
+    """Return the verdicts of the run that has the world frame, if there is one."""
+    return next((run.verdicts for run in runs if run.track.component.has_world), Verdicts())
+
+
+def find_wrong_fixes(
+    checkpoint: Checkpoint, verdicts: Verdicts, view: MeasurementView, now: float
+) -> list[SensorFault]:
+    """Return a fault for each robot whose present fixes the team contradicts."""
+    found = {each.key.robot: each.wrong_since for each in verdicts.wrong}
+    for robot, since in checkpoint.sources.distrusted.items():
+        is_accepted = any(each.key.robot == robot for each in verdicts.accepted)
+        # A dock's wrong heading shows only after its robot has left.
+        pause_s = STATISTICS.filter.fix_pause_s
+        recent_s = LIFE_CYCLE.patience_s if now - since <= pause_s else pause_s
+        if not is_accepted and robot in view.fixes and view.fixes[robot].between(now - recent_s, now):
+            found[robot] = since
+    wrong = [wrong_fixes(robot, since) for robot, since in sorted(found.items())]
+    return wrong + [moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by]
+
+
+def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
+    """Note whose fixes are wrong, and give up the world poses that have been disputed for too long.
+
+    ``verdicts`` are the tracker's, from before any robot was removed. The next fixes give new world poses.
+    """
+    removed = checkpoint.displaced | checkpoint.robots.valid_from.keys()
+    sources = judge_sources(checkpoint.sources, verdicts, removed, checkpoint.stamp)
+    checkpoint = replace(checkpoint, sources=sources, world_moved_by=())
+    lasting = [each for each in verdicts.wrong if each.wrong_s >= LIFE_CYCLE.patience_s]
+    if not lasting or not any(each.has_world for each in checkpoint.components):
+        return checkpoint
+    if verdicts.is_world_disputed:
+        return _release_world(checkpoint, verdicts)
+    winning = (each for each in lasting if each.is_alone and sources.state_of(each.key.robot) is SourceState.DISPUTED)
+    return remove_robots(checkpoint, {each.key for each in winning}, Evidence.CONTRADICTED)
+
+
+def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey], now: float) -> Sources:
+    """Return the records after the tracker's verdicts. The segments in ``removed`` have had wrong poses."""
+    rejected = {each.key.robot for each in verdicts.wrong}
+    outvoted = [each for each in verdicts.wrong if not verdicts.disputes(each.key)]
+    confirmed = {each.key.robot for each in verdicts.accepted if not each.is_alone}
+    misleading = (each.key.robot for each in verdicts.accepted if each.key in removed)
+    sources = sources.after(SourceEvidence.SETTLED, sources.records.keys() - rejected, now)
+    sources = sources.after(SourceEvidence.CONFIRMED, confirmed - {each.key.robot for each in outvoted}, now)
+    sources = sources.after(SourceEvidence.OUTVOTED, misleading, now)
+    for each in verdicts.wrong:
+        evidence = SourceEvidence.OUTVOTED if each in outvoted else SourceEvidence.CONTESTED
+        sources = sources.after(evidence, [each.key.robot], each.wrong_since)
+    return sources
+
+
+def _release_world(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
+    """Return the checkpoint without the world frame, which its sources have contradicted."""
+    now = checkpoint.stamp
+    tracks = (each.without_world() if each.component.has_world else each for each in checkpoint.tracks)
+    sources = checkpoint.sources.after(SourceEvidence.WORLD_MOVED, checkpoint.sources.records, now)
+    return replace(
+        checkpoint,
+        tracks=tuple(filter(None, tracks)),
+        coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
+        sources=sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in verdicts.accepted), now),
+        world_moved_by=tuple(sorted({each.key.robot for each in verdicts.wrong})),
+    )

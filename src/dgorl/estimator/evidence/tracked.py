@@ -1,0 +1,88 @@
+"""Reports what the tracker has shown about each robot since the previous checkpoint."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+from dataclasses import replace
+from math import dist
+
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.formation.contacts import contacts
+from dgorl.estimator.graph.component import Step, find_links
+from dgorl.estimator.life_cycle.robots import TRACKED, Evidence, Record, Robots, State
+from dgorl.estimator.life_cycle.trial import Trial
+from dgorl.estimator.removal import remove_robots
+from dgorl.estimator.standstill import MOTION
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.track import Track, clip, excess_of
+from dgorl.estimator.tracking.tuning import TRACKING
+
+
+def find_given(step: Step) -> set[SegmentKey]:
+    """Return the segments whose known poses the sliding window still holds."""
+    known = [link for link in find_links(step.view, step.segments, step.low, step.now) if link.pose.prior]
+    robots = {link.robot for link in known}
+    references = {link.reference for link in known}
+    return robots | references if len(references) == 1 else robots
+
+
+def report_members(checkpoint: Checkpoint, given: Set[SegmentKey]) -> Checkpoint:
+    """Report which robots the tracks have gained and lost, and which of them await a confirmation."""
+    members = {key for track in checkpoint.tracks for key in track.component.segments}
+    awaited = {key for track in checkpoint.tracks for key in track.unconfirmed}
+    robots = checkpoint.robots.after(Evidence.LEFT, checkpoint.robots.in_state(*TRACKED).keys() - members)
+    robots = robots.after(Evidence.KNOWN, members & given).after(Evidence.ADMITTED, members)
+    robots = robots.after(Evidence.AWAITED, awaited).after(Evidence.CONFIRMED, members - awaited)
+    return replace(checkpoint, robots=robots)
+
+
+def report_faults(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float]) -> Checkpoint:
+    """Report the verdict of the tracker's fault test. ``onsets`` holds the time at which each fault began."""
+    robots = checkpoint.robots
+    suspects = robots.in_state(State.SUSPECTED)
+    lasting = {key for key, onset in onsets.items() if suspects.get(key) == onset}
+    robots = robots.after(Evidence.FITS, suspects.keys() - onsets.keys())
+    robots = robots.updated({key: robots[key].after(Evidence.FAULT, onset) for key, onset in onsets.items()})
+    since = checkpoint.stamp - CHECKPOINT_INTERVAL
+    return remove_robots(replace(checkpoint, robots=robots), lasting, Evidence.FAULT_LASTS, since)
+
+
+def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) -> Checkpoint:
+    """Advance the trial of each tracked robot. It begins again after a doubt or a restart."""
+    records = {}
+    for track in checkpoint.tracks:
+        tested = _find_tested(track, checkpoint.robots, step)
+        is_mismatch = excess_of(track.misfit) > TRACKING.reported_widening
+        for key in (key for key in track.component.segments if not key.beacon):
+            record = checkpoint.robots[key]
+            if _has_restarted(step, key):  # It may have been moved.
+                record = record.after(Evidence.DOUBT)._replace(trial=Trial())
+            record = record._replace(
+                trial=record.trial.after_interval(is_tested=key in tested, is_mismatch=is_mismatch)
+            )
+            # A wrong known pose makes ranges look blocked from the start.
+            is_questioned = key in given and len(track.left_out.rows) > 0
+            is_doubted = is_mismatch or is_questioned or checkpoint.has_new_accident(key.robot)
+            records[key] = _doubt(record) if is_doubted or record.state is State.SUSPECTED else record
+    return replace(checkpoint, robots=checkpoint.robots.updated(records))
+
+
+def _doubt(record: Record) -> Record:
+    return record.after(Evidence.DOUBT)._replace(trial=record.trial.after_doubt())
+
+
+def _has_restarted(step: Step, key: SegmentKey) -> bool:
+    core = step.segments[key].core
+    return any(0.0 < step.now - stamp <= CHECKPOINT_INTERVAL for stamp in core.restarts)
+
+
+def _find_tested(track: Track, robots: Robots, step: Step) -> set[SegmentKey]:
+    """Return the members that have moved relative to one that measures them, if any robot is not proven."""
+    if all(key.beacon or robots[key].state is State.PROVEN for key in track.component.segments):
+        return set()
+    since = step.now - CHECKPOINT_INTERVAL
+    recent = clip(track.paths, round(since * KEYFRAMES_PER_SECOND))
+    moves = {key: (path.poses[-1, :2] - path.poses[0, :2]).tolist() for key, path in recent.items()}
+    pairs = (pair for pair in contacts(step.view, since, step.now) if moves.keys() >= set(pair))
+    return {key for a, b in pairs if dist(moves[a], moves[b]) > MOTION.negligible_motion_m for key in (a, b)}

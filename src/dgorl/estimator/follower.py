@@ -1,0 +1,222 @@
+"""Follows the tracks of a checkpoint to a later time, and merges the components that relative poses link."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from math import floor, inf, nextafter
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.admission.admit import Origin, Proposal, admit, readmit_restarted
+from dgorl.estimator.fixes.merging import merge_by_fixes
+from dgorl.estimator.graph.component import Component, Link, Step, find_links
+from dgorl.estimator.graph.growth import grow
+from dgorl.estimator.graph.marginalization import optimize_and_marginalize
+from dgorl.estimator.graph.stretches import leave_out_blocked
+from dgorl.estimator.life_cycle.robots import Robots
+from dgorl.estimator.life_cycle.sources import Sources
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.model import judge_sensors
+from dgorl.estimator.tracking.track import Run, Track
+
+
+@dataclass
+class Follower:
+    """Follows the ``tracks`` of the checkpoint at ``stamp`` seconds. Its updates and the next checkpoint share it.
+
+    The sliding window begins at ``low`` seconds.
+    """
+
+    stamp: float
+    tracks: Sequence[Track]
+    low: float
+    robots: Robots
+    sources: Sources
+    alone: Sequence[Track] = ()
+    """The tracks with one member, which serve only to locate tags."""
+    coasting: Sequence[Track] = ()
+    _fixed: dict[int, Sequence[Track]] = field(default_factory=dict, init=False)
+    """The tracks after the merges that fixes have caused up to each whole second."""
+    _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
+    """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
+
+    def invalidate(self, since: float = -inf) -> None:
+        """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
+        if self._started is not None and since <= self._started[1]:
+            self._started = None
+        self._fixed = {second: tracks for second, tracks in self._fixed.items() if second < since}
+
+    def free(self) -> None:
+        """Free the caches, which only speed up further runs."""
+        self.invalidate()
+        for track in (*self.tracks, *self.alone, *self.coasting):
+            track.free()
+
+    def run_alone(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each track with one member at the time of ``step``."""
+        return _run_each(step.view, self.alone, (), step.now, failures)
+
+    def run_coasting(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each coasting track at the time of ``step``."""
+        return _run_each(step.view, self.coasting, (), step.now, failures)
+
+    def run(self, step: Step, failures: Failures) -> list[Run]:
+        """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
+        view = step.view
+        now = step.now
+        tracks = self.tracks
+        links = find_links(view, step.segments, self.stamp, now)
+        if known := [link for link in links if link.pose.prior and not _is_within(link, tracks)]:
+            inputs = (known, judge_sensors(view, now))
+            stamp = max(link.stamp_robot for link in known)
+            if self._started is None or self._started[0] != inputs:
+                started = tracks
+                with failures.guard(link.robot for link in known):
+                    started = self._start(view, links, stamp, now, failures)
+                self._started = inputs, stamp, started
+                self._fixed.clear()
+            tracks = self._started[2]
+            links = [link for link in links if link not in known]
+        if view.fixes:
+            begin = max((link.stamp_robot for link in known), default=self.stamp)
+            for second in range(floor(begin) + 1, floor(now) + 1):
+                if second not in self._fixed:
+                    self._fixed[second] = self._merge_fixed(replace(step, now=float(second)), tracks, links, failures)
+                tracks = self._fixed[second]
+        return _run_each(view, tracks, links, now, failures)
+
+    def _merge_fixed(
+        self, step: Step, tracks: Sequence[Track], links: Sequence[Link], failures: Failures
+    ) -> Sequence[Track]:
+        """Return the tracks after the fixes of the last second have merged components with the world."""
+        now = step.now
+        skipped = {key for track in tracks if track.component.has_world for key in track.members}
+        skipped |= self.robots.excluded
+        current = (
+            key for key, each in step.segments.items() if key not in skipped and each.core.covered_until(now) >= now
+        )
+        keys = [key for key in current if step.view.fixes_on(key, now - 1.0, now)]
+        if not keys:
+            return tracks
+
+        def follow(track: Track) -> Track:
+            if readmit_restarted(step.view, track, now) is not track:
+                raise Undetermined("the track is about to lose a member")
+            return track if track.stamp == now else track.run(step.view, links, now).conclude()
+
+        with failures.guard(keys):
+            step = replace(step, valid_from=self.robots.valid_from)
+            tracks = merge_by_fixes(step, tracks, keys, self.sources.distrusted, follow)
+        return tracks
+
+    def _start(
+        self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures
+    ) -> Sequence[Track]:
+        """Return the tracks with the robots whose initial poses are known by ``stamp`` seconds."""
+        after = nextafter(stamp, inf)  # Odometry covers a time only once it has begun before it.
+        components = grow(view, [track.component for track in self.tracks], self.low, after, self.robots.valid_from)
+        tracks = list(self.tracks)
+        for component in _select_new(components, self.tracks):
+            parts = [track for track in self.tracks if not component.sequences.keys().isdisjoint(track.members)]
+            with suppress(Undetermined):  # The search then finds these robots.
+                if all(key.beacon for track in parts for key in track.component.segments):
+                    # The tracker judges even the first ranges, so the graph gets none.
+                    found = optimize_and_marginalize(view, component, inf, after, -inf).component
+                    started = admit(view, Proposal(Origin.LINKS, found, nextafter(stamp, -inf), judged_at=now))
+                    new = [started] if isinstance(started, Track) else parts
+                else:
+                    ended = [run.conclude() for run in _run_each(view, parts, links, stamp, failures)]
+                    new = merge_linked(
+                        view, ended, self.low, after, self.robots.valid_from, component.sequences.keys()
+                    )[0]
+                tracks = [*(track for track in tracks if track not in parts), *new]
+        return tracks
+
+    def may_merge(self, step: Step, runs: Sequence[Run]) -> bool:
+        """Return whether relative poses or beacons merge any components by the time of ``step``."""
+        view = step.view
+        tracks = [run.track for run in runs]
+        if _is_complete(view, tracks, step.segments.keys()):
+            return False
+        is_open = view.configuration.beacons and not any(t.paths.keys() >= step.segments.keys() for t in tracks)
+        if not is_open and all(
+            _is_within(each, tracks) for each in find_links(view, step.segments, self.low, step.now)
+        ):
+            return False
+        components = grow(view, [track.component for track in tracks], self.low, step.now, self.robots.valid_from)
+        return bool(_select_new(components, tracks))
+
+
+def merge_linked(
+    view: MeasurementView,
+    tracks: Sequence[Track],
+    low: float,
+    now: float,
+    valid_from: Mapping[SegmentKey, float],
+    among: Iterable[SegmentKey] | None = None,
+) -> tuple[list[Track], list[Component]]:
+    """Merge the tracks and single robots that relative poses or beacons link from ``low`` to ``now`` seconds.
+
+    Returns all tracks, and the robots that remain single. If given, only components with a segment ``among`` merge,
+    which known poses have just linked.
+    """
+    if _is_complete(view, tracks, view.segments_within(low, now).keys()):
+        return list(tracks), []
+    view = view.leaving_out(left_out_of(tracks))
+    components = grow(view, [track.component for track in tracks], low, now, valid_from)
+    merged = list(tracks)
+    wanted = None if among is None else set(among)
+    for component in _select_new(components, tracks):
+        if wanted is None or not wanted.isdisjoint(component.segments):
+            with suppress(Undetermined):  # The parts then stay apart.
+                judged = leave_out_blocked(view, component, component.start, now)
+                found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
+                before = [track for track in tracks if not _is_reshaped(track, component.links)]
+                optimistic = found.covariance if wanted is None else None  # Known poses keep their covariance.
+                new = admit(judged, Proposal(Origin.LINKS, found, now, before, optimistic))
+                if isinstance(new, Track):
+                    merged = [*(track for track in merged if component.sequences.keys().isdisjoint(track.members)), new]
+    return merged, [each for each in components if len(each.sequences) == 1]
+
+
+def left_out_of(tracks: Iterable[Track]) -> LeftOut:
+    """Return the measurements that any of the tracks has left out."""
+    return LeftOut().adding(*(track.left_out.rows for track in tracks))
+
+
+def _run_each(
+    view: MeasurementView, tracks: Iterable[Track], links: Sequence[Link], now: float, failures: Failures
+) -> list[Run]:
+    runs = []
+    for track in tracks:
+        # Absurd measurements can make a state undetermined. The search then finds its robots again.
+        with failures.guard(track.component.segments), suppress(Undetermined):
+            if kept := readmit_restarted(view, track, now):
+                runs.append(kept.run(view, links, now))
+    return runs
+
+
+def _is_complete(view: MeasurementView, tracks: Iterable[Track], keys: Set[SegmentKey]) -> bool:
+    """Return whether one track holds all the segments, and the world too if anything could link them to it."""
+    needs_world = len(keys) < 2 or view.poses or view.configuration.beacons
+    return any(track.paths.keys() >= keys and (WORLD_KEY in track.paths or not needs_world) for track in tracks)
+
+
+def _is_reshaped(track: Track, links: Iterable[Link]) -> bool:
+    """Return whether new known poses tie several members of a track. Only the graph has what they say about those."""
+    new = (link for link in links if link.pose.prior and not _is_within(link, [track]))
+    return len({end for link in new for end in (link.reference, link.robot) if end in track.paths}) > 1
+
+
+def _is_within(link: Link, tracks: Iterable[Track]) -> bool:
+    return any(link.reference in track.paths and link.robot in track.paths for track in tracks)
+
+
+def _select_new(components: Iterable[Component], tracks: Sequence[Track]) -> list[Component]:
+    """Return the components of several members that no track covers."""
+    merged = (each for each in components if len(each.sequences) > 1)
+    return [each for each in merged if not any(each.sequences.keys() <= track.paths.keys() for track in tracks)]

@@ -1,0 +1,23 @@
+"""The time limits of the life cycles."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class LifeCycleTuning:
+    """Values that are the same for every team."""
+
+    exclusion_checkpoints: int = 4
+    """A robot is excluded if it fits no hypothesis at this many consecutive checkpoints.
+
+    Until then, the search may have missed the optimum in which it fits, and calibration may be under way.
+    """
+    longest_mismatch_s: float = 30.0
+    """A solution whose innovations have not fitted for this long is replaced by the result of the search."""
+    patience_s: float = 60.0
+    """A source that only odometry contradicts is believed after this time, in which its robot could relocalize."""
+
+
+LIFE_CYCLE = LifeCycleTuning()

@@ -1,0 +1,375 @@
+"""The statistical values of the tracker, and the priors that it shares with the factor graphs, as data.
+
+Each number names its origin. A *measured* one compares recordings with their ground truth, and is rounded up. A
+*fitted* one is adjusted to the tracker's results, as ``benchmarks/fit`` does. A *chosen* one rests on judgment.
+
+The core keeps those that it shares with the link and fault tests, and its thresholds for telling motion from noise.
+
+A value is a standard deviation unless its name says otherwise. A scale is a natural logarithm, so 0.02 is 2 %. A cost
+is a negative log probability in nats. A noise is a random walk, per √m, per √s or as its text says.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from dgorl.configuration import DeclaredType
+
+
+@dataclass(frozen=True, kw_only=True)
+class OdometryClass:
+    """The errors of one class of odometry. The first seven fields are priors of the parameters of these names."""
+
+    speed_scale: float
+    turn_scale: float
+    turn_asymmetry: float
+    curvature: float
+    """In rad/m."""
+    yaw_rate_bias: float
+    """In rad/s."""
+    lag: float
+    """In seconds."""
+    creep: float
+    """The share of a very slow turn that is drift. No range shows it, so only a declared type selects its class."""
+    forward_noise: float
+    """In m/√m."""
+    lateral_noise: float
+    """In m/√m."""
+    heading_noise: float
+    """In radians, after driving one meter and turning half a radian in two seconds."""
+    turning_noise: float
+    """In m/√rad. A robot that turns does not pivot exactly about its origin."""
+    typical_turn_scale: float = 1.0  # chosen
+    """The median of the true turn divided by the reported one."""
+    command_log_odds: float = 0.0  # chosen
+    """The evidence for this class if the twists of a team repeat exactly, as only commands do."""
+
+
+@dataclass(frozen=True)
+class OdometryClasses:
+    """The classes of odometry. Their scales and drifts are those of twelve real platforms, somewhat widened."""
+
+    inertial: OdometryClass = OdometryClass(
+        speed_scale=0.025,  # measured
+        turn_scale=0.006,  # measured
+        turn_asymmetry=0.001,  # measured
+        curvature=0.0002,  # measured
+        yaw_rate_bias=0.0003,  # measured
+        lag=0.07,  # measured
+        creep=0.07,  # chosen
+        forward_noise=0.025,  # fitted
+        lateral_noise=0.025,  # fitted
+        heading_noise=0.005,  # fitted
+        turning_noise=0.012,  # chosen
+    )
+    """A gyro or a camera measures the turn."""
+    drifting: OdometryClass = OdometryClass(
+        speed_scale=0.1,  # measured
+        turn_scale=0.015,  # measured
+        turn_asymmetry=0.002,  # measured
+        curvature=0.002,  # measured
+        yaw_rate_bias=0.004,  # measured
+        lag=0.1,  # measured
+        creep=0.07,  # chosen
+        forward_noise=0.06,  # chosen
+        lateral_noise=0.06,  # chosen
+        heading_noise=0.012,  # chosen
+        turning_noise=0.035,  # chosen
+    )
+    """The same with a gyro that has a bias, or a camera that misjudges distances."""
+    encoders: OdometryClass = OdometryClass(
+        speed_scale=0.03,  # measured
+        turn_scale=0.03,  # measured
+        turn_asymmetry=0.006,  # measured
+        curvature=0.006,  # measured
+        yaw_rate_bias=0.0005,  # measured
+        lag=0.1,  # measured
+        creep=0.014,  # chosen
+        forward_noise=0.02,  # fitted
+        lateral_noise=0.014,  # fitted
+        heading_noise=0.013,  # fitted
+        turning_noise=0.012,  # chosen
+    )
+    """Wheels that grip."""
+    slipping: OdometryClass = OdometryClass(
+        speed_scale=0.045,  # measured
+        turn_scale=0.06,  # measured
+        turn_asymmetry=0.015,  # measured
+        curvature=0.012,  # measured
+        yaw_rate_bias=0.0005,  # measured
+        lag=0.1,  # measured
+        creep=0.014,  # chosen
+        forward_noise=0.035,  # chosen
+        lateral_noise=0.035,  # chosen
+        heading_noise=0.033,  # fitted
+        turning_noise=0.025,  # chosen
+    )
+    """Omni wheels, a car's steering, or skid steering whose driver corrects the turns."""
+    skidding: OdometryClass = OdometryClass(
+        speed_scale=0.045,  # measured
+        turn_scale=0.12,  # measured
+        turn_asymmetry=0.015,  # measured
+        curvature=0.01,  # measured
+        yaw_rate_bias=0.0005,  # measured
+        lag=0.2,  # measured
+        creep=0.014,  # chosen
+        forward_noise=0.045,  # chosen
+        lateral_noise=0.03,  # chosen
+        heading_noise=0.064,  # fitted
+        turning_noise=0.06,  # chosen
+        typical_turn_scale=0.6,  # measured
+    )
+    """Skid steering without that correction, which turns 0.45 to 0.70 of what its wheels report."""
+    poor: OdometryClass = OdometryClass(
+        speed_scale=0.065,  # measured
+        turn_scale=0.16,  # measured
+        turn_asymmetry=0.02,  # measured
+        curvature=0.022,  # measured
+        yaw_rate_bias=0.003,  # measured
+        lag=0.17,  # measured
+        creep=0.7,  # chosen
+        forward_noise=0.06,  # chosen
+        lateral_noise=0.025,  # chosen
+        heading_noise=0.08,  # fitted
+        turning_noise=0.025,  # chosen
+        command_log_odds=10.0,  # chosen
+    )
+    """Velocity commands, and anything else that is far off."""
+
+
+def _odds_of_classes() -> dict[DeclaredType | None, dict[str, float]]:
+    inertial = {"inertial": 1.0, "drifting": 0.2}  # chosen
+    return {
+        None: {"encoders": 1.0, "poor": 0.2, "slipping": 0.6},  # chosen
+        "differential": {"encoders": 1.0, "poor": 0.1},  # chosen
+        "skid_steer": {"skidding": 1.0, "poor": 0.05, "slipping": 0.25},  # chosen
+        "omnidirectional": {"slipping": 1.0, "poor": 0.1},  # chosen
+        "ackermann": {"slipping": 1.0, "poor": 0.4, "skidding": 0.2},  # chosen
+        "gyro_aided": inertial,
+        "visual_inertial": inertial,
+        "commanded": {"poor": 1.0},  # chosen
+    }
+
+
+def _odds_of_skidding() -> dict[DeclaredType | None, dict[str, float]]:
+    return {None: {"encoders": 0.05, "slipping": 0.03}, "skid_steer": {"encoders": 0.25}}  # chosen
+
+
+@dataclass(frozen=True)
+class SensorPriors:
+    """The priors of the other calibration parameters: of the part that a team shares, and of each robot's own."""
+
+    gyro_scale: float = 0.012  # chosen
+    gyro_bias_rad_s: float = 0.0004  # chosen
+    """What remains after the estimate at a standstill."""
+    gyro_start_bias_rad_s: float = 0.02  # chosen
+    """The rest, until the first standstill."""
+    lever_arm_m: float = 0.04  # chosen
+    shared_range_offset_m: float = 0.126  # fitted
+    own_range_offset_m: float = 0.067  # fitted
+    """The offset of a pair is the sum of those of its two radios, each of which includes the shared one."""
+    range_scale: float = 0.002  # chosen
+    """Without two surveyed beacons, a wider prior only lets the ranges take the blame for an error of all wheels."""
+    surveyed_range_scale: float = 0.027  # chosen
+    range_delay_s: float = 0.13  # measured
+    """Three of seven public recordings of UWB radios have a delay of 0.13 to 0.21 s."""
+    rssi_at_1m_db: float = 11.0  # chosen
+    path_loss_exponent: float = 0.9  # chosen
+    """These priors include both WiFi (about −40 dBm at 1 m) and BLE (about −60 dBm)."""
+    rssi_offset_db: float = 2.5  # chosen
+    rssi_link_offset_db: float = 1.5  # chosen
+    """The offset of each radio, and the rest of a pair's. The tracker counts the latter as shadowing."""
+    bearing_offset_rad: float = 0.1  # chosen
+
+
+@dataclass(frozen=True)
+class FilterStatistics:
+    """The values that the core reads as they are."""
+
+    slow_time_s: float = 1.5  # fitted
+    """The correlation time of the slow error of a clear range or a bearing."""
+    link_offset_time_s: float = 19.0  # fitted
+    """That of a link's offset, which depends on the directions of its antennas and on what surrounds them."""
+    parked_aging: float = 0.002  # chosen
+    """The errors of a range age by this share of the time while both ends are parked. Real ones stay within 2 cm."""
+    offset_freedom: float = 3.0  # chosen
+    """Range offsets have Student's distribution with these degrees of freedom, because few radios are calibrated."""
+    white_noise_samples: float = 30.0  # chosen
+    slow_error_samples: float = 3.0  # chosen
+    blocked_noise_samples: float = 10.0  # chosen
+    """The first guess of each noise is worth this many measurements."""
+    hidden_slow_factor: float = 2.0  # measured
+    """What the ranges show of their slow variance is multiplied by this, up to the usual variance.
+
+    The poses absorb a part of that error. Of recorded errors of 0.07 m, the tracker finds about 0.05 m.
+    """
+    noise_memory_s: float = 200.0  # chosen
+    """The statistics of the noise fade within this time, because floors, loads and surroundings change."""
+    level_memory_s: float = 10.0  # chosen
+    """A level of the odometry noise becomes usual for the fault test within this time."""
+    clipping_sigmas: float = 4.0  # chosen
+    """An innovation counts toward a statistic with at most this size."""
+    freedom: float = 12.0  # chosen
+    """Innovations have Student's distribution with these degrees of freedom."""
+    outlier_share: float = 0.005  # chosen
+    outlier_samples: float = 100.0  # chosen
+    """The first guess of the share of outliers is worth this many measurements."""
+    outlier_scale_m: float = 2.0  # chosen
+    """The scale of their Cauchy distribution."""
+
+    large_excess_share: float = 0.1  # chosen
+    large_excess_m: float = 2.7  # chosen
+    large_excess_sigma_m: float = 2.0  # chosen
+    """The share, mean and standard deviation of the rare excess that is far larger than those of ``links/nlos.hpp``."""
+    partial_jump_share: float = 0.5  # chosen
+    partial_jump_sigma_m: float = 1.0  # chosen
+    """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""
+    clutter_excess: float = 0.047  # chosen
+    clutter_sigma: float = 0.036  # chosen
+    """The mean and the standard deviation of the share that clutter adds to a range, as among simulated racks."""
+    clutter_cost: float = 7.0  # chosen
+    """The cost of the start and the end of clutter."""
+    clutter_time_s: float = 120.0  # chosen
+    """The end of clutter is tried once in this time."""
+    nlos_report_time_s: float = 0.5  # chosen
+    """A radio's reports of NLOS are independent after this time."""
+
+    raising_cost: float = 3.0  # chosen
+    lowering_cost: float = 5.0  # chosen
+    """The cost of a change to more or to less odometry noise. Too little noise does more harm."""
+    supplied_noise_cost: float = 4.5  # chosen
+    """The cost of a change to more noise if the user has supplied it."""
+    odd_robot_cost: float = 5.8  # fitted
+    """The cost of one robot's leaving the class of its team."""
+    other_turn_scale_cost: float = 3.1  # chosen
+    """That of one robot's skidding although its team does not, or the reverse. It is as likely as a skidding team."""
+    team_change_cost: float = 7.0  # chosen
+    """That of the whole team's change to another class."""
+    failure_cost: float = 8.0  # chosen
+    recovery_cost: float = 1.0  # chosen
+    """The cost of the start and the end of a short failure of one robot's odometry."""
+    failure_position_noise: float = 0.2  # chosen
+    failure_heading_noise: float = 0.5  # measured
+    """The noise of such odometry, in m/√s and rad/√s. In a physics engine, slipping wheels miss 0.43 rad a second."""
+    stall_cost: float = 9.0  # chosen
+    stall_end_cost: float = 2.0  # chosen
+    """The cost of the start and the end of a stall in any one second."""
+    accident_change_cost: float = 2.0  # chosen
+    """That of a change from a stall to a failure, or back."""
+    lifting_cost: float = 2.0  # chosen
+    """That of a gyro missing turns during a failure, as when its robot is lifted or hit hard."""
+    least_stall_speed: float = 0.05  # chosen
+    """No stall begins below this reported speed in m/s, because the ranges could not disprove it."""
+    stall_position_noise: float = 0.05  # measured
+    stall_heading_noise: float = 0.1  # measured
+    """The noise of a stalled robot in m/√s and rad/√s, as measured on robots in a physics engine."""
+    creep_speed: float = 0.04  # chosen
+    creep_cost: float = 1.0  # chosen
+    """Below this reported speed in m/s, a robot may stand at this cost. Some odometry has an offset at rest."""
+    accident_memory_s: float = 30.0  # chosen
+    """The tracker can revise an accident until this long after its end."""
+
+    fault_cost: float = 6.0  # chosen
+    """The cost of a fault of one robot at one time, which neither an obstacle nor an accident explains."""
+    confirming_keyframes: float = 3.0  # chosen
+    """After a restart or a first fix, the links of a robot get this many keyframes to object to its pose."""
+    largest_bend_m: float = 0.05  # chosen
+    """A Gaussian is split once the second-order term of a range or of a path exceeds this length."""
+
+    short_shadowing_m: float = 1.5  # chosen
+    long_shadowing_m: float = 5.0  # chosen
+    """Shadowing decorrelates while both radios together travel one of these distances, which depends on the site."""
+    shadowing_cost: float = 2.0  # chosen
+    """The cost of a change from one to the other."""
+
+    tempering: float = 0.65  # fitted
+    """The published odds between modes are raised to this power, because the model is not exact."""
+
+    map_error_travel_m: float = 5.0  # chosen
+    """The error of a fix with a heading comes from a map or a dock. It changes while its robot travels this far."""
+    gnss_error_time_s: float = 40.0  # chosen
+    """The error of a fix without a heading changes in this time, as that of GNSS does."""
+    gnss_shared_share: float = 0.5  # chosen
+    """All receivers on a site have this share of their variance in common."""
+    wrong_fix_sigmas: float = 5.0  # chosen
+    wrong_fix_m: float = 0.5  # chosen
+    wrong_fix_rad: float = 0.2  # chosen
+    """A wrong fix is so many σ off, and by one of these amounts. Smaller errors may come from timestamps or mounts."""
+    fix_pause_s: float = 10.0  # chosen
+    """After this time without a fix, a source is silent, and its next fix is judged without regard to the last."""
+
+    tag_velocity_time_s: float = 10.0  # chosen
+    """The correlation time of a tag's velocity."""
+    tag_rebirth_cost: float = 12.0  # chosen
+    """The cost of any other position that fits the newest measurements of a tag."""
+    tag_turn_cost: float = 3.0  # chosen
+    """The cost of a sharp turn that leads to a tag's mirror image."""
+    tag_turn_time_s: float = 1.5  # chosen
+    """Both cost more if the tag could not have reached that position in this time."""
+    tag_antenna_time_s: float = 1000.0  # chosen
+    """The correlation time of the range offset of one antenna that measures a tag."""
+    tag_body_excess_m: float = 0.4  # chosen
+    tag_body_sigma_m: float = 0.2  # chosen
+    """The mean and the standard deviation of the excess that a body adds to the ranges of all antennas of a robot."""
+    tag_single_antenna_share: float = 0.2  # chosen
+    """One of a robot's antennas is blocked alone this often, relative to all of them together."""
+    tag_bearing_walk_rad: float = 0.1  # chosen
+    """The noise in rad/√s of the error of a bearing that has wrapped or is reflected."""
+
+
+@dataclass(frozen=True)
+class TrackerStatistics:
+    """Everything that the tracker assumes about robots and sensors that it has not seen yet."""
+
+    classes: OdometryClasses = OdometryClasses()
+    class_odds: Mapping[DeclaredType | None, Mapping[str, float]] = field(default_factory=_odds_of_classes)
+    """For each odometry type, the odds of its classes: the usual one, the one with the widest priors, and others."""
+    skid_odds: Mapping[DeclaredType | None, Mapping[str, float]] = field(default_factory=_odds_of_skidding)
+    """The odds of the noise of these classes with the turn scale of skidding, which straight driving does not show."""
+    sensors: SensorPriors = SensorPriors()
+    filter: FilterStatistics = FilterStatistics()
+
+    shared_share: float = 0.5  # chosen
+    shared_mounting_share: float = 0.96  # chosen
+    """The share of a prior variance that the robots of a team have in common, and the same for lags and lever arms."""
+    shared_turn_share: float = 0.9  # chosen
+    """That of the turn scale in a factor graph, which has no classes that let the whole team skid."""
+    drift_time_s: float = 1000.0  # chosen
+    """A parameter drifts by the standard deviation of a robot's own part in this time."""
+    gyro_bias_walk: float = 6e-5  # chosen
+    """The drift of a gyro's bias in rad/s/√s."""
+    slip_s2_m: float = 0.045  # chosen
+    """The noise in m/√m for each m/s² of acceleration, along it. Tires slip in proportion to their traction force."""
+    supplied_share: float = 0.37  # chosen
+    """A parameter whose value the user has supplied has this share of its usual standard deviation."""
+    wrong_declaration_odds: float = 0.02  # chosen
+    """The odds against sensors being exact although all their noise and calibration are supplied."""
+    wrong_scale_probability: float = 1 / 3  # chosen
+    """The probability that the ranges are at fault if all wheels disagree with them, and nothing else gives a scale."""
+    optimism_factor: float = 2.0  # chosen
+    """The factor on a covariance that has lost a correlation, such as that of a pose with the calibration."""
+    odometry_levels: tuple[int, int] = (-2, 3)  # chosen
+    """The odometry noise lies between these powers of two times that of its class."""
+
+    slow_range_error_m: float = 0.07  # fitted
+    slow_bearing_error_rad: float = 0.02  # chosen
+    """The first guesses of the slow error of a clear link, which multipath and antenna patterns cause."""
+    link_offset_m: float = 0.062  # fitted
+    """The part of a range's offset that neither radio explains."""
+    least_white_share: float = 0.01  # chosen
+    """The white noise and the shadowing keep at least this share of their assumed variance."""
+    least_slow_share: float = 0.3  # chosen
+    """The same for the slow error of ranges and bearings, which the poses can hide."""
+
+    def classes_of(self, kind: DeclaredType | None) -> list[tuple[OdometryClass, float]]:
+        """Return the classes that an odometry type allows, with their odds."""
+        classes = self.classes
+        kind = kind if kind in self.class_odds else None
+        turns = {name: getattr(classes.skidding, name) for name in ("typical_turn_scale", "turn_scale")}
+        return [(getattr(classes, name), odds) for name, odds in self.class_odds[kind].items()] + [
+            (replace(getattr(classes, name), **turns), odds) for name, odds in self.skid_odds.get(kind, {}).items()
+        ]
+
+
+STATISTICS = TrackerStatistics()
