@@ -20,7 +20,7 @@ from benchmarks.gate.results import STORED, Result, measure, read, write
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN, GateTeam, draw_round
 from benchmarks.scoring import number
 from dgorl import DgorlError
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.logs.writer import write_folder
 
 SHOWN_TEAMS = 10

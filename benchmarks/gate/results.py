@@ -13,8 +13,8 @@ from benchmarks.gate.restart import replay_with_restart
 from benchmarks.gate.teams import TRACKER, GateTeam
 from benchmarks.population import judge
 from benchmarks.scoring import log_score, run, typical_error
-from dgorl import DgorlError
-from dgorl.estimator.tracking.statistics import STATISTICS
+from dgorl import DgorlError, Log
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.io.output_files import atomic_file
 
@@ -34,23 +34,23 @@ class Result(NamedTuple):
     wrong_distance_s: float
 
 
-def measure(team: GateTeam) -> Result:
-    """Replay a team, and return its figures over all pairs, rounded as they are stored."""
+def measure(team: GateTeam, log: Log | None = None) -> Result:
+    """Replay a team, and return its figures over all pairs, rounded as they are stored. ``log`` saves simulating it."""
     try:
-        result = _score_tracker(team) if team.initial == TRACKER else _score_pairs(_replay(team))
+        log = log or team.simulate()
+        result = _score_tracker(team, log) if team.initial == TRACKER else _score_pairs(_replay(team, log))
     except Exception as error:
         raise RuntimeError(f"The team {team.name} has failed.") from error
     return Result(*(round(value, DECIMALS) for value in result))
 
 
-def _score_tracker(team: GateTeam) -> Result:
-    found = tracker_alone.score(tracker_alone.prepare(team.simulate(), team.family), STATISTICS)
+def _score_tracker(team: GateTeam, log: Log) -> Result:
+    found = tracker_alone.score(tracker_alone.prepare(log, team.family), STATISTICS)
     return Result(found.score, found.median_error_m, found.located, found.coverage, found.misled_s, nan)
 
 
-def _replay(team: GateTeam) -> list[PairRecord]:
+def _replay(team: GateTeam, log: Log) -> list[PairRecord]:
     """Return the records of the pairs that a team's family is about."""
-    log = team.simulate()
     if team.family == "restored":
         return collect(replay_with_restart(log, team.initial, PERIOD_S), log.truth).between_robots()
     records = run(log, team.initial, period=PERIOD_S)
@@ -58,7 +58,7 @@ def _replay(team: GateTeam) -> list[PairRecord]:
     if team.family == "tags":  # The robots would outnumber the tag.
         tag = max((pair.peer for pair in pairs), key=lambda name: (name.startswith("p"), name))
         return [pair for pair in pairs if pair.peer == tag]
-    return list(records.pairs.values()) if team.family == "fixes" else pairs
+    return list(records.pairs.values()) if team.family.endswith("fixes") else pairs
 
 
 def _score_pairs(pairs: Sequence[PairRecord]) -> Result:

@@ -8,6 +8,7 @@ from math import inf
 from typing import NamedTuple
 
 from benchmarks import faults, shifts, tag_population, teams
+from benchmarks.gate import mishaps
 from benchmarks.population import Team, draw_team
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
 
@@ -16,6 +17,7 @@ DURATION_S, MOST_ROBOTS = 80.0, 4
 LARGE_TEAMS = (8, 12, 10, 20)
 ERRANDS_S = 120.0
 SHIFT_S = 360.0
+BREAK_S = 600.0
 SHIFT_AREA_M = 110.0
 """On a larger site, robots would not return from a distant errand within so short a shift."""
 STRAIGHT_S = 300.0
@@ -68,6 +70,12 @@ def _nlos(number: int) -> Log:
     if number // 2 % 2:
         return _varied(number, route="warehouse", racks=0.4).simulate()
     return _varied(number, nlos=0.2, nlos_burst=2.5, nlos_excess=0.9).simulate()
+
+
+def _obstructed(number: int) -> Log:
+    """Simulate a site on which a third of the ranges are blocked, by people who pass or by racks that stay."""
+    obstacles = {"racks": 0.8} if number % 2 else {"nlos": 0.3, "nlos_burst": 2.5, "nlos_excess": 0.9}
+    return _varied(number, robots=4, route="warehouse", **obstacles).simulate()
 
 
 def _rssi(number: int) -> Log:
@@ -200,8 +208,51 @@ def _fixes(number: int) -> Log:
     return _run_errands(number, ERRANDS_S, fixes=(("docks", "map", "lost", "gnss")[number % 4],))
 
 
-def _staying(number: int) -> Log:
-    log = _run_errands(number, 1.5 * ERRANDS_S, area=20.0, break_time=40.0, switched_off=1 + number % 3)
+def _wrong_fixes(number: int) -> Log:
+    """Simulate a robot in the wrong dock, or one that begins at the wrong pose in its map and is corrected."""
+    if number % 2:
+        return mishaps.with_shifted_fixes(_run_errands(number, DURATION_S, fixes=("docks",)), "r2", inf, number)
+    return mishaps.with_shifted_fixes(_run_errands(number, ERRANDS_S, fixes=("map",)), "r1", 15.0, number)
+
+
+def _wrong_start(number: int) -> Log:
+    return mishaps.with_wrong_start(_varied(number, robots=3 + number // 4 % 2, route="warehouse").simulate(), number)
+
+
+def _faulty_gyro(number: int) -> Log:
+    return mishaps.with_faulty_gyro(_varied(number, route="warehouse", gyro=True, gyro_rate=10.0).simulate(), number)
+
+
+def _stuck_at_start(number: int) -> Log:
+    """Simulate a slow robot whose wheels spin before anything has located it."""
+    return _varied(number, robots=4, route="warehouse", speed=0.25, stall="r2@3:30").simulate()
+
+
+def _one_beacon(number: int) -> Log:
+    """Simulate robots that measure only one beacon. They may be anywhere around it, and a straight pass has a flip."""
+    route = ("warehouse", "mowing")[number % 2]
+    return mishaps.without_ranges_between_robots(_varied(number, robots=2, route=route, beacons=1).simulate())
+
+
+def _long_break(number: int) -> Log:
+    """Simulate a long stop among racks, during which each link repeats one error."""
+    racks = {"racks": 1.0, "rack_excess": 0.24, "rack_spread": 0.4}
+    return _run_errands(number, ERRANDS_S + BREAK_S, area=20.0, break_time=BREAK_S, **racks)
+
+
+def _far_errands(number: int) -> Log:
+    """Simulate robots without gyros that stay out of each other's reach until their odometry has drifted far."""
+    site = {"area": 100.0, "comm_range": 20.0, "speed": 1.5, "odometry_noise": 2.5}
+    return _run_errands(number, 2 * ERRANDS_S, gyro=False, gyro_rate=Scenario.gyro_rate, **site)
+
+
+def _moved_while_off(number: int) -> Log:
+    last = 3 + number % 3 // 2
+    return _staying(number, ERRANDS_S, teleport=f"r{last}@{ERRANDS_S / 2:g}:{2 + number % 4}")
+
+
+def _staying(number: int, seconds: float = 1.5 * ERRANDS_S, **changes: object) -> Log:
+    log = _run_errands(number, seconds, area=20.0, break_time=40.0, switched_off=1 + number % 3, **changes)
     return replace(log, configuration={**log.configuration, "motion": {"stays_when_off": True}})
 
 
@@ -235,6 +286,15 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "stays": _staying,
     "restored": lambda number: _run_errands(number, ERRANDS_S),
     "first_turn": _first_turn,
+    "wrong_start": _wrong_start,
+    "wrong_fixes": _wrong_fixes,
+    "moved": _moved_while_off,
+    "gyro": _faulty_gyro,
+    "stuck": _stuck_at_start,
+    "beacon": _one_beacon,
+    "parked": _long_break,
+    "obstructed": _obstructed,
+    "parting": _far_errands,
 }
 
 
@@ -258,6 +318,15 @@ TEAMS = (
     *_alternating("stays", 2500, 8),
     *_alternating("restored", 2600, 8),
     *_series("first_turn", 2700, 8, "known"),
+    *_series("parting", 3500, 8, "known"),
+    *_series("parked", 2800, 8, TRACKER),
+    *_series("moved", 2900, 8, "known"),
+    *_series("wrong_fixes", 3000, 8, "unknown"),
+    *_series("wrong_start", 3100, 8, "known"),
+    *_alternating("gyro", 3200, 8),
+    *_series("obstructed", 3600, 8, "unknown"),
+    *_series("stuck", 3300, 8, "unknown"),
+    *_series("beacon", 3400, 8, "unknown"),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
     *(GateTeam("random", number, "known") for number in (26, 40, 42, 47, 58, 65, 74)),
