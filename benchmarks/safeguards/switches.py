@@ -1,0 +1,78 @@
+"""The safeguards, and how each one is switched off. The product has no setting for that."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from math import inf
+
+from benchmarks.safeguards.patches import Switch
+from dgorl.estimator.tracking import model
+
+BLOCKED = ("nlos", "racks", "obstructed")
+FAULTS = ("faulty", "kidnapped")
+FILTER = "sensors.statistics:STATISTICS.filter"
+_describe_source = model._describe_source
+
+
+def _always(result: object) -> Callable[..., object]:
+    return lambda *_, **__: result
+
+
+def _argument(index: int) -> Callable[..., object]:
+    return lambda *arguments, **_: arguments[index]
+
+
+def _bypass(title: str, target: str, replacement: object, families: tuple[str, ...] = ()) -> Switch:
+    return Switch(title, {target: replacement}, families, target)
+
+
+def _veto(title: str, name: str, replacement: object) -> Switch:
+    return Switch(title, {f"expansion.beam:{name}": replacement}, (), "expansion.beam:_find_agreed_pairs")
+
+
+def _describe_clear_source(*arguments: object) -> model.CoreSource:
+    return _describe_source(*arguments)._replace(can_be_blocked=False)  # type: ignore[arg-type]
+
+
+SWITCHES: Mapping[str, Switch] = {
+    "nlos": Switch("NLOS branches", {"tracking.model:_describe_source": _describe_clear_source}, ("nlos",)),
+    "chain": Switch(
+        "The chain of long NLOS",
+        dict.fromkeys(("graph.stretches:with_stretches", "expansion.hypothesis_graph:with_stretches"), _argument(1)),
+        BLOCKED,
+    ),
+    "clutter": Switch("Clutter", {f"{FILTER}.clutter_cost": 99.0}, ("clutter", "racks")),
+    "parked": Switch("Parked links", {f"{FILTER}.parked_aging": 1.0}, ("parked",)),
+    "faults": Switch("The fault test", {f"{FILTER}.fault_cost": 1e9}, FAULTS),
+    "exclusion": _bypass("Exclusion", "expansion.beam:find_faults", _always(frozenset())),
+    "accidents": Switch("Accidents", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)),
+    "disowning": _bypass("Dropping a path that a faulty gyro has bent", "pipeline:find_disowned", _always(set())),
+    "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False))),
+    "linear": _veto("The veto of an uncertain position", "select_linear_pairs", _argument(2)),
+    "rigid": _veto("The veto of a free rotation", "select_rigid_pairs", _argument(3)),
+    "same": _bypass("The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True)),
+    "strayed": _bypass("The refusal of a replay", "admission.admit:_has_strayed", _always(False)),
+    "challenge": _bypass("The challenge", "evidence.challenges:challenge", _always(None)),
+    "confirmation": Switch(
+        "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")
+    ),
+    "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
+    "parting": Switch("Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, (), "parting:find_groups"),
+    "handover": Switch(
+        "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, BLOCKED
+    ),
+    "mismatch": Switch(
+        "The widening for a mismatch",
+        {"tracking.tuning:TRACKING.widening_sigmas": 1e3},
+        ("clutter", "kidnapped", "wrong_start"),
+        "tracking.track:excess_of",
+    ),
+    "tempering": Switch("Tempering", {f"{FILTER}.tempering": 1.0}, ("lanes", "racks")),
+    "splitting": Switch("Splitting", {f"{FILTER}.largest_bend_m": inf}, ("lanes", "tags", "beacon")),
+}
+
+
+def find_switch(name: str) -> Switch:
+    """Return the switch with this name. Names that ``+`` joins give a switch for all of them."""
+    first, _, rest = name.partition("+")
+    return SWITCHES[first].combined_with(find_switch(rest)) if rest else SWITCHES[first]
