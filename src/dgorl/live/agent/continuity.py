@@ -7,6 +7,7 @@ from math import hypot
 
 from dgorl import se2
 from dgorl.estimate import Estimate
+from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps
 from dgorl.live.telemetry.report import Pose
@@ -26,7 +27,7 @@ class Continuity:
     def __init__(self, unused_jumps: int) -> None:
         self.dead_reckoning: Pose = (0.0, 0.0, 0.0)
         self.timestamps = Timestamps()
-        self._previous: Predictor | None = None
+        self._previous: tuple[Predictor, DeadReckoning] | None = None
         self.unused_jumps = unused_jumps
         self._jumps = unused_jumps
 
@@ -34,15 +35,15 @@ class Continuity:
         """Count a jump, because a new estimator initializes the frame again and counts from zero."""
         self._jumps = self.unused_jumps
 
-    def follow(self, predictor: Predictor) -> Predictor:
-        """Take the predictor of the next estimate, and return it with the team frame's further jumps."""
-        previous, self._previous, estimate = self._previous, predictor, predictor.estimate
-        if previous is not None and (elapsed := estimate.stamp - previous.estimate.stamp) >= 0:
-            step = previous.dead_reckoning.step(estimate.robot, estimate.stamp, previous.estimate.twist, elapsed)
-            if step is not None:
-                x, y, theta = se2.compose(self.dead_reckoning, step.motion).tolist()
-                self.dead_reckoning = x, y, theta
-            self._jumps += _has_jumped(previous, estimate)
+    def follow(self, predictor: Predictor, own_motion: DeadReckoning) -> Predictor:
+        """Take the predictor of the next estimate, and return it with the team frame's further jumps.
+
+        ``own_motion`` continues that estimate with the robot's own odometry.
+        """
+        estimate = predictor.estimate
+        previous, self._previous = self._previous, (predictor, own_motion)
+        if previous is not None:
+            self._advance(*previous, estimate)
         if (own := estimate.team_pose) is None:
             return predictor
         jumps = own.jumps + self._jumps
@@ -50,6 +51,16 @@ class Continuity:
         if not self._jumps:
             return predictor
         return predictor._replace(estimate=changed(estimate, team_pose=replace(own, jumps=jumps)))
+
+    def _advance(self, previous: Predictor, own_motion: DeadReckoning, estimate: Estimate) -> None:
+        elapsed = estimate.stamp - previous.estimate.stamp
+        if elapsed < 0:
+            return
+        step = own_motion.step(estimate.robot, estimate.stamp, previous.estimate.twist, elapsed)
+        if step is not None:
+            x, y, theta = se2.compose(self.dead_reckoning, step.motion).tolist()
+            self.dead_reckoning = x, y, theta
+        self._jumps += _has_jumped(previous, estimate)
 
 
 def _has_jumped(previous: Predictor, estimate: Estimate) -> bool:

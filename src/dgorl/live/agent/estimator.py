@@ -112,6 +112,8 @@ class Estimator:
         self._refused: Counter[str] = Counter()
         self._calibration_stamp = -inf
         self._recent, self._kidnappings = RecentOdometry(), 0
+        self._bundled = RecentOdometry()
+        """The robot's own odometry, composed and with its gyro fused. Integrating the raw samples takes far longer."""
         self._begin(())
         self._unrestored = journal.state
         self._saved_at = inf
@@ -138,9 +140,9 @@ class Estimator:
     def offer(self, sealed: Sealed, *, is_restored: bool = False) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
         self._feed.offer(sealed, is_restored=is_restored)
-        if sealed.bundle.robot != self._clock[0]:
-            for row in sealed.bundle.odometry:
-                self._recent.add(row)
+        recent = self._bundled if sealed.bundle.robot == self._clock[0] else self._recent
+        for row in sealed.bundle.odometry:
+            recent.add(row)
 
     def offer_own(self, measured: Measurement | Moved) -> None:
         """Let predictions use the robot's own odometry and gyro samples before they are bundled."""
@@ -240,15 +242,17 @@ class Estimator:
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
                 parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
+                own_motion = self._team.predictor(estimate, self._bundled).dead_reckoning
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
-                predictor = self._continuity.follow(self._team.predictor(estimate, self._recent))
+                predictor = self._continuity.follow(self._team.predictor(estimate, self._recent), own_motion)
                 tag = None if self._ego == self._clock[0] else self._clock[0]
                 latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
         self.latest = latest
         if self.latest is None:
             self._continuity.timestamps.choose(now, now)
         offsets = {robot: clock.offset for robot, clock in self.latest.estimate.clocks.items()} if self.latest else {}
-        self._recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
+        for recent in (self._recent, self._bundled):
+            recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began
         return parts
 
