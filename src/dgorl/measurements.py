@@ -54,8 +54,16 @@ def _check_finite(**values: float) -> None:
         raise MeasurementError(f"{name} must be within ±{LARGEST:.0e}, got {value}; units are s, m, rad, dBm{asked}")
 
 
+def _are_usual(*values: float) -> bool:
+    """Return whether all values are plain floats that :func:`_check_finite` accepts, in a third of its time."""
+    for value in values:  # noqa: SIM110 - a generator would take as long as the full check
+        if value.__class__ is not float or not -LARGEST <= value <= LARGEST:
+            return False
+    return True
+
+
 def _is_integer(value: object) -> bool:
-    return isinstance(value, Integral) and not isinstance(value, bool)
+    return value.__class__ is int or (isinstance(value, Integral) and not isinstance(value, bool))
 
 
 def _check_pair(a: str, b: str) -> None:
@@ -157,7 +165,8 @@ class Displacement:
     gyro_aided: bool = False
 
     def __post_init__(self) -> None:
-        _check_finite(start=self.start, end=self.end, dx=self.dx, dy=self.dy, dtheta=self.dtheta)
+        if not _are_usual(self.start, self.end, self.dx, self.dy, self.dtheta):
+            _check_finite(start=self.start, end=self.end, dx=self.dx, dy=self.dy, dtheta=self.dtheta)
         _check_interval(self.robot, self.start, self.end, self.epoch)
         if self.covariance is not None:
             check_covariance(self.covariance)
@@ -177,7 +186,8 @@ class YawRate:
 
     def __post_init__(self) -> None:
         _check_robot(self.robot)
-        _check_finite(stamp=self.stamp, yaw_rate=self.yaw_rate)
+        if not _are_usual(self.stamp, self.yaw_rate):
+            _check_finite(stamp=self.stamp, yaw_rate=self.yaw_rate)
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,7 +230,8 @@ class Range:
 
     def __post_init__(self) -> None:
         _check_pair(self.robot, self.peer)
-        _check_finite(stamp=self.stamp, range=self.range)
+        if not _are_usual(self.stamp, self.range):
+            _check_finite(stamp=self.stamp, range=self.range)
         for name in (self.from_antenna, self.to_antenna):
             if name is not None and not valid_name(name):
                 raise MeasurementError(f"not an antenna's name: {name!r}")
@@ -416,9 +427,9 @@ class ClockReading:
         _check_pair(self.robot, self.peer)
         _check_finite(sent=self.sent, received=self.received)
         for epoch in (self.epoch, self.peer_epoch):
-            possible = _is_integer(epoch) and 0 <= epoch < 2**64
-            what = f"a clock's epoch must be a whole number from 0 to 2^64, got {epoch!r}"
-            _require(possible, f"{what}; use the same number until the robot restarts")
+            if not (_is_integer(epoch) and 0 <= epoch < 2**64):
+                what = f"a clock's epoch must be a whole number from 0 to 2^64, got {epoch!r}"
+                raise MeasurementError(f"{what}; use the same number until the robot restarts")
 
 
 Scalar = Rssi | Range | Bearing

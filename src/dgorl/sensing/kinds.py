@@ -143,8 +143,9 @@ class Kind:
 
         ``values`` are its remaining fields, beginning with the timestamp. Raises MeasurementError if one is invalid.
         """
-        robots = (other, author) if self.author else (author, other)
-        return self.measurement(*robots, *values)
+        if self.author:
+            return self.measurement(other, author, *values)
+        return self.measurement(author, other, *values)
 
     def sensor(self, configuration: Configuration) -> Sensor:
         """Return the section of the configuration that holds this sensor's settings."""
@@ -200,6 +201,10 @@ BY_NAME: Mapping[str, Kind] = MappingProxyType({kind.name: kind for kind in KIND
 
 BY_CLASS: Mapping[type, Kind] = {kind.measurement: kind for kind in KINDS}
 _CLASSES = frozenset(get_args(Measurement))
+_OF_ONE_ROBOT = (Odometry, YawRate, Displacement, Height, Fix)
+_ENDS: Mapping[type, Callable[[Scalar], tuple[str, str]]] = {
+    kind.measurement: attrgetter(kind.fields[kind.author], kind.fields[1 - kind.author]) for kind in KINDS
+}
 
 
 def base_class(made: type) -> type:
@@ -219,13 +224,11 @@ def values_of(reading: Scalar) -> Values:
 
 def robots_of(measurement: Measurement) -> tuple[str, ...]:
     """Return the robots that a measurement names, starting with the one that took it."""
-    if isinstance(measurement, Odometry | Displacement | Height | YawRate | Fix):
+    if isinstance(measurement, _OF_ONE_ROBOT):
         return (measurement.robot,)
     if isinstance(measurement, RelativePose):
         return (measurement.reference, measurement.robot)
-    kind = kind_of(measurement)
-    first, second = kind.values(measurement)[:2]
-    return (second, first) if kind.author else (first, second)
+    return _ENDS[base_class(type(measurement))](measurement)
 
 
 def is_position(m: object) -> bool:

@@ -73,6 +73,7 @@ _THRESHOLDS = _Thresholds()
 _Link = tuple[str, str, str, str | None, str | None]
 """Identifies a series of measurements: their kind (range or rssi), the two robots and the two antennas."""
 
+_SCREENED = (Range, Rssi)
 _END = attrgetter("end")
 _STAMP_AND_VALUE = itemgetter(0, 2)
 _NAMES = {"range": "range", "rssi": "RSSI"}
@@ -146,7 +147,7 @@ class StreamScreen:
         """Return whether the measurement should be used, and count it in ``skipped`` if not."""
         if isinstance(measurement, Movement):
             self._travel[measurement.robot] = self._travel.get(measurement.robot, 0.0) + _distance_of(measurement)
-        if not isinstance(measurement, Range | Rssi):
+        if not isinstance(measurement, _SCREENED):
             return True
         link, value = _link_and_value(measurement)
         reason = invalid_value(link[0], value)
@@ -165,10 +166,10 @@ class StreamScreen:
             self._runs.clear()
         before, travel_at_start = self._runs.get(link, (Run(), 0.0))
         run, variation = follow(before, self._variation[link[0]], [(stamp, value)])
-        travel = sum(self._travel.get(robot, 0.0) for robot in link[1:3])
+        travel = self._travel.get(link[1], 0.0) + self._travel.get(link[2], 0.0)
         self._variation[link[0]] = variation
         self._runs[link] = run, travel_at_start if value == before.value else travel
-        if run.probability(variation) >= _THRESHOLDS.live_run_probability:
+        if not run.repeats or run.probability(variation) >= _THRESHOLDS.live_run_probability:
             return False
         if stamp - run.since < _THRESHOLDS.live_run_duration_s:
             return False

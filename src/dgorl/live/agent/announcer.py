@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from contextlib import suppress
 from dataclasses import replace
-from math import inf
+from math import cos, inf, remainder, sin, tau
 
 import numpy as np
 
@@ -15,9 +15,9 @@ from dgorl.estimator.output.team_frame import has_surveyed_world
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
-from dgorl.measurements import WORLD, Displacement, FramePose
+from dgorl.measurements import WORLD, FramePose, Movement, Odometry
 from dgorl.protocol.bundles.bundle import Bundle, segment_epoch
-from dgorl.protocol.bundles.wire import LIMITS, size
+from dgorl.protocol.bundles.wire import LIMITS, fits
 
 WORLD_POSE_INTERVAL_S = 2.0
 """A world pose is announced this often. Few peers need it, and it is as large as a third of a typical bundle."""
@@ -61,7 +61,7 @@ class Announcer:
             return bundle
         self._last = replace(pose, epoch=segment_epoch(bundle.epoch, bundle.track))
         announced = replace(bundle, frame_pose=self._last)
-        return announced if size(announced) <= LIMITS.bundle else bundle
+        return announced if fits(announced, LIMITS.bundle) else bundle
 
     def _world_pose(self, latest: LatestEstimate | None) -> FramePose | None:
         """Return the robot's own estimate of its world pose. One that it has from a peer is never passed on."""
@@ -82,12 +82,23 @@ class Announcer:
         for row in sorted(bundle.odometry, key=lambda row: row.start):
             if row.end <= end:
                 continue
-            duration = row.end - row.start
-            if isinstance(row, Displacement):
-                twist = se2.log([row.dx, row.dy, row.dtheta])
-            else:
-                twist = duration * np.array([row.v, 0.0, row.omega])
-            scales = [motion.linear_scale, motion.linear_scale, 1.0 if row.gyro_aided else motion.angular_scale]
-            share = min((row.end - end) / duration, 1.0)  # Of overlapping rows, the one that starts first is used.
-            end, pose = row.end, se2.compose(pose, se2.exp(share * twist * scales))
+            forward, lateral, turn = _logarithm(row)
+            turn_scale = 1.0 if row.gyro_aided else motion.angular_scale
+            twist = motion.linear_scale * forward, motion.linear_scale * lateral, turn_scale * turn
+            # Of overlapping rows, the one that starts first is used.
+            share = min((row.end - end) / (row.end - row.start), 1.0)
+            pose = se2.compose(pose, se2.arc(twist, share))
+            end = row.end
         return FramePose(bundle.robot, end, *pose.tolist())
+
+
+def _logarithm(row: Movement) -> tuple[float, float, float]:
+    """Return the twist that makes a row's motion in one unit of time. For one row, ``se2.log`` is 20 times slower."""
+    if isinstance(row, Odometry):
+        duration = row.end - row.start
+        return duration * row.v, 0.0, duration * row.omega
+    half = remainder(row.dtheta, tau) / 2
+    stretch = half / sin(half) if half else 1.0
+    c = stretch * cos(half)
+    s = stretch * sin(half)
+    return c * row.dx + s * row.dy, c * row.dy - s * row.dx, 2 * half

@@ -88,7 +88,7 @@ class OwnSensors:
 
     def correct(self, measured: Measurement) -> Measurement | None:
         """Return one of the robot's measurements as it is to be sent, or None if it is left out."""
-        if isinstance(measured, Movement | YawRate):
+        if self._carried[1] > -inf and isinstance(measured, Movement | YawRate):
             start, end = (measured.stamp,) * 2 if isinstance(measured, YawRate) else (measured.start, measured.end)
             if start < self._carried[1] and end > self._carried[0]:
                 return None

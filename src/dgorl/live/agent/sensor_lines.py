@@ -229,6 +229,11 @@ def read_line(
         raise MeasurementError(f"the line is not read: {problem}")
     parsed, fields = _decode(line)
     known = _KEYS[type(parsed)]
+    is_plain = type(parsed) in _FREQUENT_LINES and SENDER not in fields and known.issuperset(fields)
+    if is_plain and robot != WORLD and not ahead:
+        frequent = _FREQUENT_LINES[type(parsed)](parsed, robot)
+        _check_peer_and_time(frequent, team, now, history)
+        return frequent
     for key in sorted(fields.keys() - known):
         on_unknown_key(f"the key {quoted(key)} of {fields['type']} lines is unknown and not used{nearest(key, known)}")
     if robot == WORLD:
@@ -251,14 +256,24 @@ def read_line(
     if isinstance(measured, tuple) and not (configuration and needs_origin(configuration, *robots_of(measured[0]))):
         measured = without_antennas(measured[0]), measured[1]
     first = measured[0] if isinstance(measured, tuple) else measured
-    for peer in () if isinstance(first, Notice) else robots_of(first)[1:]:
+    if isinstance(first, Notice):
+        _check_time(first.stamp, now, history)
+    else:
+        _check_peer_and_time(first, team, now, history)
+    return measured
+
+
+def _check_peer_and_time(measured: Measurement, team: Collection[str], now: float, history: float) -> None:
+    for peer in robots_of(measured)[1:]:
         if peer not in team:
             raise MeasurementError(f"`{peer}` is not in the team file{nearest(peer, team)}")
-    stamp = first.stamp if isinstance(first, Notice) else known_at(first)
+    _check_time(known_at(measured), now, history)
+
+
+def _check_time(stamp: float, now: float, history: float) -> None:
     if not now - history <= stamp <= now + FUTURE_LIMIT_S:
         where = "ahead of" if stamp > now else "behind"
         raise MeasurementError(f"stamp {stamp} is {abs(stamp - now):.1f} s {where} this robot's clock, {now:.3f} s")
-    return measured
 
 
 def _check_own_line(fields: Mapping[str, Any], agent: str, team: Collection[str]) -> None:
@@ -395,16 +410,11 @@ def _fix(line: _Fix | _Dock, robot: str, configuration: Configuration) -> Fix | 
 
 def _measured(parsed: _Line, robot: str) -> Measurement | Notice | tuple[Range, Bearing]:
     match parsed:
-        case _Odometry():
-            return Odometry(robot, parsed.start, parsed.end, parsed.v, parsed.omega, gyro_aided=parsed.gyro_aided)
         case _Displacement():
             motion = parsed.dx, parsed.dy, parsed.dtheta
             return Displacement(
                 robot, parsed.start, parsed.end, *motion, parsed.covariance, gyro_aided=parsed.gyro_aided
             )
-        case _YawRate():
-            _require_possible("yaw_rate", "yaw_rate", parsed.yaw_rate)
-            return YawRate(robot, parsed.stamp, parsed.yaw_rate)
         case _Position():
             return relative_position(robot, parsed.peer, parsed.stamp, parsed.x, parsed.y, parsed.covariance)
         case _Pose():
@@ -417,7 +427,29 @@ def _measured(parsed: _Line, robot: str) -> Measurement | Notice | tuple[Range, 
             if not abs(parsed.stamp) <= LARGEST:
                 raise MeasurementError(f"stamp must be a time in seconds, got {parsed.stamp}")
             return parsed if isinstance(parsed, Carried) else Moved(parsed.stamp)
-    kind, (stamp, peer, *rest) = _SCALAR_LINES[type(parsed)], msgspec.structs.astuple(parsed)
+    return _FREQUENT_LINES[type(parsed)](parsed, robot)
+
+
+def _odometry(parsed: _Odometry, robot: str) -> Odometry:
+    return Odometry(robot, parsed.start, parsed.end, parsed.v, parsed.omega, 0, parsed.gyro_aided)
+
+
+def _yaw_rate(parsed: _YawRate, robot: str) -> YawRate:
+    _require_possible("yaw_rate", "yaw_rate", parsed.yaw_rate)
+    return YawRate(robot, parsed.stamp, parsed.yaw_rate)
+
+
+def _scalar(parsed: _Line, robot: str) -> Measurement:
+    kind = _SCALAR_LINES[type(parsed)]
+    stamp, peer, *rest = msgspec.structs.astuple(parsed)
     _require_valid(kind.name, rest[0])
     _require_possible(kind.name, kind.fields[3], rest[0])
     return kind.measured(robot, peer, stamp, *rest)
+
+
+_FREQUENT_LINES: Mapping[type, Callable[[Any, str], Measurement]] = {
+    _Odometry: _odometry,
+    _YawRate: _yaw_rate,
+    **dict.fromkeys(_SCALAR_LINES, _scalar),
+}
+"""The converters of the lines that arrive by the hundred each second. :func:`read_line` has a shortcut for them."""

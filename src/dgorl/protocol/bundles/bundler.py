@@ -26,6 +26,7 @@ from dgorl.measurements import (
     Height,
     Measurement,
     Odometry,
+    Range,
     RelativePose,
     Scalar,
     YawRate,
@@ -34,7 +35,7 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import Bundle, Moved, segment_epoch
 from dgorl.protocol.bundles.gyro_queue import GyroQueue
 from dgorl.protocol.bundles.last_motion import LastMotion
-from dgorl.protocol.bundles.wire import LIMITS, NAMES, ROWS, SizeLimits, peers, size
+from dgorl.protocol.bundles.wire import LIMITS, NAMES, ROWS, SizeLimits, fits, peers
 from dgorl.sensing.kinds import KINDS, robots_of, values_of
 from dgorl.sensing.rest import motion_of
 
@@ -108,7 +109,7 @@ class Bundler:
         if isinstance(measurement, YawRate):
             self._gyro.add(measurement)
             return
-        exchange = values_of(measurement).exchange if isinstance(measurement, Scalar) else None
+        exchange = measurement.exchange if isinstance(measurement, Range) else None
         if not -(2**63) <= (exchange or 0) < 2**63:
             raise MeasurementError(f"exchange must fit a 64-bit integer, got {exchange}")
         if len(self._waiting) >= ROWS_WAITING:
@@ -270,7 +271,7 @@ class Bundler:
         tables = (steps, bundle.heights, bundle.poses, bundle.fixes)
         largest = bundle if self._last_motion is None else replace(bundle, moved_at=np.inf)
         longest = max(*map(len, tables), *Counter(map(type, bundle.readings)).values())
-        if longest <= ROWS and len(peers(bundle)) <= NAMES and size(largest) <= self._limits.bundle:
+        if longest <= ROWS and len(peers(bundle)) <= NAMES and fits(largest, self._limits.bundle):
             return [bundle]
         count = len(rows) + len(clocks)
         if count == 1:

@@ -39,7 +39,10 @@ class GyroQueue:
 
     def add(self, sample: YawRate) -> None:
         """Store a sample. Samples may arrive in any order."""
-        insort(self.samples, sample, key=_stamp)
+        if sample.stamp > self._newest:
+            self.samples.append(sample)
+        else:
+            insort(self.samples, sample, key=_stamp)
         if len(self.samples) > MOST_SAMPLES:
             del self.samples[: MOST_SAMPLES // 10]
         if sample.stamp != self._newest:

@@ -26,7 +26,9 @@ from dgorl.measurements import (
     FramePose,
     Height,
     Measurement,
+    Movement,
     Odometry,
+    Range,
     RelativePose,
     known_at,
 )
@@ -64,6 +66,12 @@ ROWS = 1024
 
 NAMES = 256
 """The largest number of peers that a bundle may name."""
+
+HEAD_BYTES, SCALAR_ROW_BYTES, ROW_BYTES = 256, 64, 140
+"""Upper bounds on the size of a bundle's fixed fields, of a scalar or clock sample, and of any other measurement.
+
+They include the timestamps, but not the text of names.
+"""
 
 BITS_64 = 2**64
 NUMBERS = 2**53
@@ -275,7 +283,7 @@ def _valid_bundle(body: Body) -> Bundle:
         raise Rejected(Reason.MALFORMED, "the bundle's creation time is invalid")
     if bundle.moved_at is not None and not abs(bundle.moved_at) <= LARGEST:
         raise Rejected(Reason.MALFORMED, "the time of the robot's last motion is invalid")
-    if any(known_at(m) > bundle.cut for m in bundle.measurements):
+    if max(map(known_at, bundle.measurements), default=-inf) > bundle.cut:
         raise Rejected(Reason.MALFORMED, "a measurement is later than the bundle's creation time")
     return bundle
 
@@ -283,6 +291,22 @@ def _valid_bundle(body: Body) -> Bundle:
 def size(bundle: Bundle) -> int:
     """Return an upper bound on the size of the signed bundle in bytes."""
     return len(encode(bundle)) + OVERHEAD
+
+
+def fits(bundle: Bundle, limit: int) -> bool:
+    """Return whether the :func:`size` of a bundle is at most ``limit`` bytes. A small one is not encoded for that."""
+    return estimate_size(bundle) <= limit or size(bundle) <= limit
+
+
+def estimate_size(bundle: Bundle) -> int:
+    """Return a number of bytes that is at least the :func:`size` of a bundle."""
+    ranges = [m for m in bundle.readings if isinstance(m, Range)]
+    antennas = [name for m in ranges if m.from_antenna or m.to_antenna for name in (m.from_antenna, m.to_antenna)]
+    names = [bundle.team, bundle.robot, *peers(bundle), *filter(None, antennas)]
+    text = len(msgspec.msgpack.encode(names))
+    scalars = len(bundle.readings) + len(bundle.clocks)
+    others = len(bundle.measurements) - len(bundle.readings)
+    return OVERHEAD + HEAD_BYTES + text + SCALAR_ROW_BYTES * scalars + ROW_BYTES * others
 
 
 def encode(bundle: Bundle) -> bytes:
@@ -423,7 +447,7 @@ def peers(bundle: Bundle) -> set[str]:
 
 
 def _stamps(m: Measurement) -> tuple[float, ...]:
-    return (m.start, m.end) if isinstance(m, Odometry | Displacement) else (m.stamp,)
+    return (m.start, m.end) if isinstance(m, Movement) else (m.stamp,)
 
 
 def _trimmed(head: list[Any], rest: list[Any]) -> list[Any]:
