@@ -23,7 +23,7 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import Bundle, Name, segment_epoch
 from dgorl.protocol.bundles.envelope import Reason, Rejected, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster, generate
-from dgorl.protocol.bundles.wire import LIMITS, NUMBERS, SizeLimits, encode, open_sealed, seal, size
+from dgorl.protocol.bundles.wire import LIMITS, NUMBERS, SizeLimits, encode, estimate_size, open_sealed, seal, size
 from dgorl.protocol.journal.schema import read_data_column
 
 KEYS = {name: generate() for name in ("r1", "r2", "r3")}
@@ -86,7 +86,7 @@ def test_a_bundle_round_trips_exactly(bundle: Bundle) -> None:
     opened = open_sealed(sealed.data, ROSTER)
     assert opened == sealed
     assert bits(opened.bundle) == bits(bundle)
-    assert len(sealed.data) <= size(bundle)
+    assert len(sealed.data) <= size(bundle) <= estimate_size(bundle)
 
 
 def a_bundle(**changes: object) -> Bundle:
