@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import logging
+import shutil
 import threading
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
+from math import ceil
 from pathlib import Path
 
 import pytest
@@ -17,7 +20,9 @@ from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.logs import formats
+from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.read import contents
+from dgorl.protocol.journal.recompute import recompute
 from dgorl.replay import replay
 from tests.support.live.bench import Bench
 from tests.support.live.lab import Lab
@@ -136,6 +141,60 @@ def test_an_overload_ends_once_no_update_is_skipped() -> None:
     assert check.is_overloaded
     check.note_update(0)
     assert not check.is_overloaded
+
+
+def test_an_overload_that_returns_soon_lasts_longer() -> None:
+    check = OverloadCheck()
+    durations = []
+    for pause in (0, 10, 10, 1000):
+        for skipped in (*[0] * pause, 1, 1, 1):
+            check.note_update(skipped)
+        durations.append(0)
+        while check.is_overloaded:
+            check.note_update(0)
+            durations[-1] += 1
+    assert durations == [factor * JUDGED_UPDATES for factor in (1, 2, 4, 1)]
+
+
+def test_an_overloaded_agent_thins_only_what_it_estimates_from(bench: Bench) -> None:
+    agent = bench.agents["r1"]
+    peer = bench.agents["r2"]
+    schedule = Schedule(agent)
+    reports = []
+    start = 3.0
+    for end in (5.0, 7.0, 9.0, 11.0, 13.0, *(13.5 + k / 2 for k in range(JUDGED_UPDATES + 4))):
+        drive(bench, start, end)
+        for k in range(round(10 * start), round(10 * end)):
+            bench.feed("r1", type="range", stamp=(k + 0.5) / 10, peer="r2", range=3.0 + k % 7 / 100)
+        bench.air.now = now = end + 0.2
+        peer.poll(now)
+        peer.publish_due(now, now, max_delay=1.0)
+        while (report := schedule.work(now)) is None:
+            continue
+        reports.append(report)
+        schedule.work(min(now, agent.due))
+        start = end
+    assert reports[4].overloaded
+    assert not reports[-1].overloaded
+    assert all(report.peers["r2"].status is Status.TRACKED for report in reports)
+
+    path = agent.journal.path
+    updates = contents(path).runs[-1].ticks
+    used = Counter(ceil(m.stamp) for update in updates for bundle in update.bundles for m in bundle.readings)
+    assert [used[second] for second in (4, 12, 15, 24)] == [10, 1, 1, 10]
+    peer.journal.flush()
+    sent = contents(peer.journal.path).bundles.values()
+    assert sum(ceil(m.stamp) == 12 for bundle in sent for m in bundle.readings) == 10
+
+    configuration = agent.team.configuration
+    killed = shutil.copytree(bench.folder, bench.folder / "copy", ignore=shutil.ignore_patterns("copy")) / path.name
+    Journal.open(killed, "r1", agent.team.roster, settings={}, keep=1000.0).close()
+    for journal in (path, killed):
+        replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(journal), configuration)]
+        assert replayed[-len(reports) :] == [report.peers for report in reports]
+    starts = contents(path).runs[-1].run.starts
+    estimate = recompute([path], reports[6].data, reports[6].stamp, "r1", configuration, starts)
+    assert peers_of(estimate) == reports[6].peers
 
 
 def test_settings_that_are_in_use_are_not_suggested(tmp_path: Path) -> None:

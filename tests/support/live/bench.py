@@ -9,6 +9,7 @@ from dgorl.configuration import supplied_settings
 from dgorl.live.agent.agent import Agent
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
+from dgorl.measurements import start_priors
 from dgorl.protocol.bundles.keys import UNSIGNED, Signer
 from dgorl.protocol.journal.journal import Journal
 from tests.support.live.memory import Air
@@ -39,7 +40,10 @@ class Bench:
     def start(self, robot: str, team: TeamFile, signer: Signer = UNSIGNED) -> Agent:
         settings = supplied_settings(team.configuration)
         path = self.folder / f"{robot}.journal"
-        journal = Journal.open(path, robot, team.roster, settings=settings, keep=220.0, synchronous="normal")
+        starts = start_priors(team.starts)
+        journal = Journal.open(
+            path, robot, team.roster, settings=settings, keep=220.0, starts=starts, synchronous="normal"
+        )
         transport = self.air.transport(robot, lambda _: self.now(robot))
         self.agents[robot] = Agent(robot, team, signer, transport, journal, self.now(robot))
         return self.agents[robot]

@@ -94,6 +94,8 @@ class Agent:
         self._signer, self._wire_bytes = signer, wire_bytes
         self._computing = computing
         self._overload = OverloadCheck()
+        self.may_thin = team.configuration.distribution == "gossip"  # Rounds need the same graph on all robots.
+        """Whether the estimator gets fewer measurements during an overload."""
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
         self._upgrades = UpgradeCheck()
@@ -300,6 +302,7 @@ class Agent:
             oldest = min(ceil((now - max_delay) / period), index)
             self._update_index = following if self._is_prepared else max(following, oldest)
             self._overload.note_update(skipped=self._update_index - following)
+            self._estimator.should_thin = self.may_thin and self._overload.is_overloaded
             self._update_stamp = self._update_index * period
             self._estimator.save(now)
             self._estimator.accept(self._update_stamp, delay=now - self._update_stamp)

@@ -1,8 +1,10 @@
 """Runs the estimator inside an agent, and keeps its exceptions from stopping the agent.
 
-The estimator receives only whole bundles, including the robot's own, so all robots compute the same result. If the
-estimator raises an exception, the agent continues and retries within 5 s. The cause may lie in stored data, where it
-would recur forever. After each further failure, the estimator is therefore restarted with less past data.
+The estimator receives only whole bundles, including the robot's own, so all robots compute the same result. Only an
+overloaded agent thins them.
+
+If the estimator raises an exception, the agent continues and retries within 5 s. The cause may lie in stored data,
+where it would recur forever. After each further failure, the estimator is therefore restarted with less past data.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_o
 from dgorl.localizer import Team
 from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
+from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.runtime.deferred import changed
@@ -102,6 +105,9 @@ class Estimator:
         It is set when data that is over 10 s late was accepted in advance. A replay of the journal could not reproduce
         an earlier estimate.
         """
+        self.should_thin = False
+        """Whether the measurements of the following updates are to be thinned."""
+        self._is_thinning = False
         self._anticipated, self._cpu_ahead_s = -inf, 0.0
         self._is_shared = team.configuration.clock == "shared"
         self._clock, self._file, self._journal = clock, team, journal
@@ -168,7 +174,9 @@ class Estimator:
                 takes_late = self._team.takes_late(now)
             pacing = Pacing.IMMEDIATE if at_once else Pacing.DEFERRED if self._anticipated == now else Pacing.BATCHED
             accepted = self._feed.due(now, takes_late=takes_late, final=final, pacing=pacing, delay=delay)
-            self._journal.tick(now, (*self._ahead, *accepted))
+            if not self._ahead:  # The journal has one flag for all bundles of an update.
+                self._is_thinning = self.should_thin
+            self._journal.tick(now, (*self._ahead, *accepted), is_thinned=self._is_thinning)
             self._ahead.clear()
             with self._guarded(now), self._computing():
                 self._restore(now)
@@ -325,6 +333,8 @@ class Estimator:
         return now if converted is None else converted
 
     def _add(self, bundle: Bundle) -> None:
+        if self._is_thinning:
+            bundle = self._thinner.thin(bundle)
         clock = bundle.robot, bundle.epoch
         self._team.add_bundle(bundle.frame_pose)
         self._team.add_stop(bundle.robot, bundle.moved_at)
@@ -339,6 +349,7 @@ class Estimator:
         self._team = create_team(configuration, self._clock)
         self._continuity.note_new_estimator()
         self._feed = Feed(configuration, self._clock)
+        self._thinner = Thinner()
         self._ahead: list[Sealed] = []
         """Bundles that were accepted between updates. The journal lists them with the next update."""
         for start in start_priors(self._file.starts):
@@ -368,7 +379,7 @@ class Estimator:
             yield
         except Exception as error:
             if is_ahead:
-                self._journal.tick(now, self._ahead)
+                self._journal.tick(now, self._ahead, is_thinned=self._is_thinning)
                 self._ahead.clear()
             try:
                 self._journal.commit()

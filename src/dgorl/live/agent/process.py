@@ -185,6 +185,8 @@ class _Process:
         agent = agent_class(team)(
             robot, team, self._signer, self.transport, journal, self.now(), self._wire_bytes, self._standby.computing
         )
+        if self.setup.pace is not None:  # The results of a fleet or a simulation must not depend on the machine's load.
+            agent.may_thin = False
         agent.note_clock_step(*self._clock_step)
         agent.retire(self._retired_epochs)
         self._log_start(journal)

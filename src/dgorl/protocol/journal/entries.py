@@ -15,6 +15,7 @@ from dgorl.protocol.bundles.envelope import stated_version
 from dgorl.protocol.bundles.wire import FIX_VERSION
 from dgorl.protocol.journal.schema import (
     NEWEST_VERSION,
+    THINNED,
     Kind,
     Run,
     SensorRecord,
@@ -111,9 +112,10 @@ class Entries:
         """Return what ``set_saved`` has stored, or None."""
         return saved_of(facts_of(self._database))
 
-    def add_tick(self, now: float, accepted: Sequence[Entry]) -> None:
+    def add_tick(self, now: float, accepted: Sequence[Entry], is_thinned: bool = False) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
-        body = msgspec.msgpack.encode([self.number(sealed) for sealed in accepted])
+        numbers = [self.number(sealed) for sealed in accepted]
+        body = msgspec.msgpack.encode([*numbers, THINNED] if is_thinned else numbers)
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
 
     def number(self, sealed: Entry | Sealed) -> int:

@@ -154,7 +154,8 @@ def _recover_pending(path: Path, database: sqlite3.Connection) -> None:
             if isinstance(record, PendingBundle):
                 entries.number(record.entry)
             else:
-                entries.add_tick(record.now, [entry for name in record.accepted if (entry := entries.find(name))])
+                accepted = [entry for name in record.accepted if (entry := entries.find(name))]
+                entries.add_tick(record.now, accepted, record.is_thinned)
         database.execute("COMMIT")
     pending.remove()
 

@@ -58,7 +58,7 @@ QUEUE = 20_000
 BUFFERED_ENTRIES = 256
 """Entries move from the pending file to the database in batches of this size, every 20 s in a team of five."""
 
-_Tick = tuple[float, tuple[Entry, ...]]
+_Tick = tuple[float, tuple[Entry, ...], bool]
 
 
 class Journal:
@@ -192,9 +192,12 @@ class Journal:
         """Queue a bundle that was received from another robot."""
         self._queue.append(Entry(sealed.name, sealed.data))
 
-    def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
-        """Queue an update at ``now`` seconds, before which the estimator received the bundles ``accepted``."""
-        self._queue.append((now, tuple(Entry(sealed.name, sealed.data) for sealed in accepted)))
+    def tick(self, now: float, accepted: Sequence[Sealed], *, is_thinned: bool = False) -> None:
+        """Queue an update at ``now`` seconds, before which the estimator received the bundles ``accepted``.
+
+        ``is_thinned`` says that they passed through its ``Thinner``.
+        """
+        self._queue.append((now, tuple(Entry(sealed.name, sealed.data) for sealed in accepted), is_thinned))
         self._now = now
 
     def flush(self) -> None:
@@ -390,8 +393,8 @@ class Journal:
 def _record(item: Entry | _Tick) -> Record:
     if isinstance(item, Entry):
         return PendingBundle(item)
-    now, accepted = item
-    return PendingUpdate(now, tuple(entry.name for entry in accepted))
+    now, accepted, is_thinned = item
+    return PendingUpdate(now, tuple(entry.name for entry in accepted), is_thinned)
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:

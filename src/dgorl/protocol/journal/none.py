@@ -44,7 +44,7 @@ class NoJournal(Journal):
     def receive(self, sealed: Sealed) -> None:
         """Discard a received bundle, because there is no file to store it in."""
 
-    def tick(self, now: float, accepted: Sequence[Sealed]) -> None:
+    def tick(self, now: float, accepted: Sequence[Sealed], *, is_thinned: bool = False) -> None:
         """Discard the record of an update, because there is no file to store it in."""
 
     def flush(self) -> None:

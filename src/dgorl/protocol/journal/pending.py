@@ -44,6 +44,7 @@ class PendingUpdate(msgspec.Struct, array_like=True, frozen=True, tag=2):
 
     now: float
     accepted: tuple[Name, ...]
+    is_thinned: bool = False
 
 
 Record = PendingBundle | PendingUpdate

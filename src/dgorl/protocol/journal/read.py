@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,10 +16,12 @@ from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
+from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.bundles.wire import content, peek, unwrap_bundle
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile
 from dgorl.protocol.journal.schema import (
     LARGEST_BUNDLE,
+    THINNED,
     JournalError,
     Kind,
     Run,
@@ -33,7 +35,10 @@ from dgorl.sensing.faults import SensorFault
 
 @dataclass(frozen=True)
 class RecordedUpdate:
-    """An update at ``now`` seconds, and the bundles that the estimator received since the previous one."""
+    """An update at ``now`` seconds, and the bundles that the estimator received since the previous one.
+
+    If the agent was overloaded, they lack the measurements that it left out.
+    """
 
     now: float
     bundles: tuple[Bundle, ...]
@@ -103,6 +108,7 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
     runs: list[tuple[Run, list[RecordedUpdate]]] = []
     roster = Roster(team, {}, insecure=True)
     dropped, previous = 0, 0
+    thinner = Thinner()
     for number, kind, now, body in database.execute("SELECT number, kind, now, body FROM entries ORDER BY number"):
         dropped, previous = dropped + number - previous - 1, number
         try:
@@ -113,17 +119,20 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
                     beacons = (*(beacons if isinstance(beacons, dict) else ()), *tags_in(run.settings))
                     roster = Roster(team, dict.fromkeys(run.robots), insecure=True, beacons=beacons)
                     runs.append((run, []))
+                    thinner = Thinner()
                 case Kind.BUNDLE:
                     bundles[number] = _decode(body, roster)
                 case Kind.TICK:
                     numbers = msgspec.msgpack.decode(body, type=list[int])
-                    runs[-1][1].append(RecordedUpdate(now, tuple(bundles[n] for n in numbers if n in bundles)))
+                    accepted = [bundles[n] for n in numbers if n in bundles]
+                    runs[-1][1].append(_update(now, accepted, thinner if THINNED in numbers else None))
         except (Rejected, msgspec.MsgspecError, IndexError) as error:
             raise LogError(path, None, f"entry {number} cannot be read: {error}") from error
     by_name = {bundle.name: bundle for bundle in bundles.values()}
     for record in pending if runs and base == Base(int(facts["epoch"], 16), previous) else ():
         if not isinstance(record, PendingBundle):
-            runs[-1][1].append(RecordedUpdate(record.now, tuple(by_name[n] for n in record.accepted if n in by_name)))
+            accepted = [by_name[name] for name in record.accepted if name in by_name]
+            runs[-1][1].append(_update(record.now, accepted, thinner if record.is_thinned else None))
             continue
         try:
             by_name.setdefault(record.entry.name, _decode(record.entry.data, roster))
@@ -131,6 +140,10 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
             raise LogError(path, None, f"a pending entry cannot be read: {error}") from error
     recorded = tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs)
     return Contents(path, team, robot, recorded, by_name, dropped, sensors_of(facts).faults)
+
+
+def _update(now: float, accepted: Iterable[Bundle], thinner: Thinner | None) -> RecordedUpdate:
+    return RecordedUpdate(now, tuple(accepted if thinner is None else map(thinner.thin, accepted)))
 
 
 def _decode(data: bytes, roster: Roster) -> Bundle:

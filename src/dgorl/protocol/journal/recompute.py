@@ -36,7 +36,8 @@ def recompute(
     """Return the estimate of ``robot`` at ``now`` seconds from the bundles that ``data`` lists.
 
     The bundles may come from any of the journals, and their order of arrival does not matter. ``starts`` are the known
-    initial poses that the robot used. An estimate that continues a saved state needs the robot's own journal.
+    initial poses that the robot used. An estimate that continues a saved state or follows an overload needs the robot's
+    own journal.
 
     Raises JournalError if bundles are missing, or with ``clock: estimated``, where the result depends on arrival times.
     Raises LogError if a journal cannot be read.
@@ -49,8 +50,11 @@ def recompute(
         localizer.add(start)
     read = [journal if isinstance(journal, Contents) else contents(journal) for journal in journals]
     bundles = sorted(_choose(read, read_data_column(data)), key=_known)
-    if (own := _find_run(read, robot, bundles, now)) and own.run.state:
-        localizer.team.restore(own.run.state, own.ticks[0].now)
+    if own := _find_run(read, robot, bundles, now):
+        as_received = {bundle.name: bundle for update in own.ticks for bundle in update.bundles}
+        bundles = sorted((each for bundle in bundles if (each := as_received[bundle.name]).measurements), key=_known)
+        if own.run.state:
+            localizer.team.restore(own.run.state, own.ticks[0].now)
     for due, group in groupby(bundles, key=lambda bundle: checkpoint_due(_known(bundle))):
         together = list(group)
         for bundle in together:

@@ -43,6 +43,9 @@ GATEWAY_VERSION = 4
 NEWEST_VERSION = 5
 """The version of a journal with a setting or a bundle format that release 0.7.0 lacks."""
 
+THINNED = 0
+"""Among the entry numbers of an update, this says that its bundles were thinned. Releases up to 0.8.0 ignore it."""
+
 LARGEST_BUNDLE = 2**20
 """The size limit in bytes for reading a stored bundle. It is far above the limit on the network."""
 
