@@ -26,8 +26,11 @@ from dgorl.protocol.journal.schema import (
     sensors_of,
 )
 
-BATCH = 500
-"""The largest number of old entries that are deleted at once, so that rotation does not delay an update."""
+BATCH = 800
+"""The largest number of old entries that are deleted at once, so that rotation does not delay an update.
+
+It must exceed the number of entries that a commit adds.
+"""
 
 NAMED = f"WHERE kind = {Kind.BUNDLE} AND robot = ? AND epoch = ? AND sequence = ?"
 

@@ -55,8 +55,8 @@ Synchronous = Literal["full", "normal"]
 QUEUE = 20_000
 """The largest number of entries that wait while the disk cannot be written. The oldest are dropped first."""
 
-BUFFERED_ENTRIES = 256
-"""Entries move from the pending file to the database in batches of this size, every 20 s in a team of five."""
+BUFFERED_ENTRIES = 600
+"""The pending file holds at most this many entries. In a team of five, it lasts until the state is saved anyway."""
 
 _Tick = tuple[float, tuple[Entry, ...], bool]
 
@@ -357,6 +357,11 @@ class Journal:
         boot_id = "" if self._is_durable else self._boot
         self._mark.write(MarkState(self.epoch, following, boot_id), force=force)
 
+    def _make_room(self, needed: int) -> None:
+        """Delete a batch of old entries if ``needed`` more bytes would exceed the limit. The file never shrinks."""
+        if self._queue and self._now is not None and self._entries.size() + needed > self._limit:
+            self._entries.rotate(self._now - self._keep)
+
     @contextmanager
     def _committed(self, synchronous: Synchronous | None = None) -> Iterator[None]:
         """Run a transaction that also writes the queued entries, and deletes old ones if the journal is too large.
@@ -367,14 +372,14 @@ class Journal:
             self._database.execute(f"PRAGMA synchronous = {synchronous or self._synchronous}")
             self._database.execute("BEGIN IMMEDIATE")
             try:
+                self._make_room(sum(len(item.data) for item in self._queue if isinstance(item, Entry)))
                 for item in self._queue:
                     if isinstance(item, Entry):
                         self._entries.number(item)
                     else:
                         self._entries.add_tick(*item)
                 yield
-                if self._queue and self._now is not None and self._entries.size() > self._limit:
-                    self._entries.rotate(self._now - self._keep)
+                self._make_room(0)
                 newest = self._entries.newest()
                 self._database.execute("COMMIT")
             except BaseException:

@@ -23,7 +23,13 @@ from dgorl.protocol.journal.entries import Entry
 
 SUFFIX = "-pending"
 
+PAGE_BYTES = 4096
+"""The kernel writes a file in pages of this size, and writes a page again whenever a part of it has changed."""
+
 _FRAME = struct.Struct("<II")
+_FILLER = struct.Struct(">5sH")
+_FILLER_HEAD = b"\x94\x00\x00\x00\xc5"
+"""This begins the MessagePack array ``[0, 0, 0, BYTES]``. Readers take it for a further ``Base``, and skip it."""
 
 
 class Base(msgspec.Struct, array_like=True, frozen=True, tag=0):
@@ -58,18 +64,24 @@ class PendingFile:
     def __init__(self, journal: Path) -> None:
         self.path = journal.with_name(journal.name + SUFFIX)
         self._is_new = False  # Whether the folder's entry for the file may not be on the disk yet.
+        self._synced_bytes = 0
 
     def append(self, records: Iterable[Record], base: Base | None = None) -> None:
         """Append records. With ``base``, replace the file by one that continues that database state. Raises OSError."""
         bodies = [msgspec.msgpack.encode(record) for record in (*([base] if base else []), *records)]
-        self._is_new |= base is not None
+        if base is not None:
+            self._is_new = True
+            self._synced_bytes = 0
         with self.path.open("wb" if base else "ab") as file:
-            file.write(b"".join(_FRAME.pack(len(body), zlib.crc32(body)) + body for body in bodies))
+            file.write(b"".join(map(_framed, bodies)))
 
     def sync(self) -> None:
         """Flush the records to the disk, so that they survive a power cut. Raises OSError."""
         with self.path.open("ab") as file:
+            file.write(_padding(file.tell(), file.tell() - self._synced_bytes))
+            file.flush()
             os.fsync(file.fileno())
+            self._synced_bytes = file.tell()
         if self._is_new:
             sync_folder(self.path.parent)
             self._is_new = False
@@ -97,6 +109,19 @@ def sync_folder(folder: Path) -> None:
         os.fsync(file)
     finally:
         os.close(file)
+
+
+def _framed(body: bytes) -> bytes:
+    return _FRAME.pack(len(body), zlib.crc32(body)) + body
+
+
+def _padding(position: int, expected: int) -> bytes:
+    """Return a record that fills the page after ``position``, if the next ``expected`` bytes then need a page less."""
+    room = -position % PAGE_BYTES
+    filler = room - _FRAME.size - _FILLER.size
+    if filler < 0 or expected % PAGE_BYTES <= room:
+        return b""
+    return _framed(_FILLER.pack(_FILLER_HEAD, filler) + bytes(filler))
 
 
 def _decode(data: bytes) -> Iterator[Base | Record]:

@@ -13,16 +13,20 @@ from unittest.mock import Mock
 import pytest
 
 from dgorl.measurements import Odometry
+from dgorl.protocol.bundles.bundle import Name
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
 from dgorl.protocol.journal import journal as journal_module
-from dgorl.protocol.journal.journal import Journal
-from dgorl.protocol.journal.pending import Base, PendingFile, PendingUpdate
+from dgorl.protocol.journal.entries import Entry
+from dgorl.protocol.journal.journal import BUFFERED_ENTRIES, Journal
+from dgorl.protocol.journal.pending import PAGE_BYTES, Base, PendingBundle, PendingFile, PendingUpdate
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.schema import SensorRecord
 
 ROSTER = Roster("lab", {"r1": None}, insecure=True)
+PAST_A_COMMIT = BUFFERED_ENTRIES // 2 + 20
+"""This many updates, each with its bundle, do not fit into one pending file."""
 
 
 def open_journal(path: Path) -> Journal:
@@ -48,7 +52,7 @@ def accepted(path: Path) -> list[int]:
     return [b.sequence for run in contents(path).runs for update in run.ticks for b in update.bundles]
 
 
-@pytest.mark.parametrize("updates", [3, 200])
+@pytest.mark.parametrize("updates", [3, 200, PAST_A_COMMIT])
 def test_buffered_entries_are_readable_and_survive_a_crash(path: Path, updates: int) -> None:
     with closing(open_journal(path)) as journal:
         write(journal, updates)
@@ -71,11 +75,11 @@ def test_buffering_writes_a_tenth_as_much_as_a_commit_per_update(path: Path) -> 
             journal.commit()
         direct = written() - before
         before = written()
-        write(journal, 200)
-        assert (written() - before) / 200 < 0.1 * direct / 100
+        write(journal, PAST_A_COMMIT)
+        assert (written() - before) / PAST_A_COMMIT < 0.1 * direct / 100
 
 
-@pytest.mark.parametrize("updates", [1, 3, 200])
+@pytest.mark.parametrize("updates", [1, 3, 200, PAST_A_COMMIT])
 def test_sent_bundles_survive_a_power_cut(path: Path, updates: int, monkeypatch: pytest.MonkeyPatch) -> None:
     pending = PendingFile(path).path
     on_disk: dict[str, bytes] = {}
@@ -151,6 +155,20 @@ def test_a_reader_in_another_process_does_not_detach_the_write_ahead_log(path: P
         write(journal, 2)
         journal.commit()
         assert accepted(crash_copy(path)) == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize(("size", "pages"), [(1500, 1), (3800, 1), (7000, 2)])
+def test_a_sync_writes_no_more_pages_than_its_records_need(path: Path, size: int, pages: int) -> None:
+    file = PendingFile(path)
+    records = [PendingBundle(Entry(Name("r1", 7, k), bytes(size))) for k in range(8)]
+    start = 0
+    for record in records:
+        file.append([record], None if start else Base(7, 0))
+        file.sync()
+        end = file.path.stat().st_size
+        assert (end - 1) // PAGE_BYTES - start // PAGE_BYTES + 1 == pages
+        start = end
+    assert file.read() == (Base(7, 0), records)
 
 
 def test_a_record_with_a_flipped_bit_is_not_read(path: Path) -> None:
