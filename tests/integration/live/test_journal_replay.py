@@ -127,7 +127,9 @@ def test_any_estimate_can_be_recomputed_from_all_journals(live_run, tmp_path):
         journal.close()
         paths.append(path)
     alone = tmp_path / "r1.journal"
-    shutil.copyfile(live_run.path, alone)
+    for suffix in ("", "-pending"):
+        shutil.copyfile(f"{live_run.path}{suffix}", f"{alone}{suffix}")
+    Journal.open(alone, "r1", ROSTER, settings={}, keep=1e9).close()  # This moves the pending entries into it.
     with closing(sqlite3.connect(alone)) as database, database:
         database.execute("DELETE FROM entries WHERE kind != 0 AND robot IS NOT 'r1'")
     for k in (3, 22, 41, 42, 60, 91):
