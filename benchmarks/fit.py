@@ -33,7 +33,7 @@ FITTED = (
     ),
     *(f"classes.{name}.heading_noise" for name in ("slipping", "skidding", "poor")),
     *(f"sensors.{name}" for name in ("shared_range_offset_m", "own_range_offset_m")),
-    *(f"filter.{name}_time_s" for name in ("slow", "link_offset", "clear")),
+    *(f"filter.{name}_time_s" for name in ("slow", "link_offset")),
     *(f"filter.{name}_cost" for name in ("raising", "lowering", "odd_robot", "failure")),
     *(f"filter.failure_{name}_noise" for name in ("position", "heading")),
     *(f"filter.{name}" for name in ("freedom", "tempering")),
