@@ -12,6 +12,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.admission import admit as admission
 from dgorl.estimator.admission import handover
 from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, readmit_restarted
+from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Step
 from dgorl.estimator.store.segments import WORLD_KEY
@@ -132,3 +133,24 @@ def test_distrusted_fixes_merge_no_robots_but_give_a_world_that_nobody_else_has(
 )
 def test_uncertain_fixes_leave_robots_that_measure_each_other_to_the_search(sigmas, has_ranges, expected):
     assert merged_by_fixes(sigmas, has_ranges=has_ranges)[0] == expected
+
+
+@pytest.mark.parametrize("fixed", [0, 1, 2])
+def test_a_team_joins_the_world_at_the_fix_of_one_member_and_keeps_its_shape(fixed):
+    checkpoint, _, keys = tracked_team()
+    track = checkpoint.tracks[0].without_world()
+    fix = Fix(keys[fixed].robot, 10.0, 50.0, -20.0, 1.0, 0.2, 0.05)
+    log = errand_log([[circles(k, 11)] for k in range(3)])
+    team, _ = localizers(log)
+    for measurement in (*log.measurements, fix):
+        team.add(measurement)
+    team.update(10.0)
+    step = Step.at(team.history.view, 10.0)
+    (merged,) = merge_by_fixes(step, [track], [keys[fixed]], (), lambda each: each)
+    before, after = (each.graph_state(step.view) for each in (track, merged))
+    rows = slice(3 * fixed, 3 * fixed + 3)
+    assert after[0][fixed] == pytest.approx([50.0, -20.0, 1.0], abs=0.02)
+    assert after[1][rows, rows].diagonal() == pytest.approx(2 * np.square([0.2, 0.2, 0.05]), rel=0.1)
+    assert pair_relative(*after, 0, 2)[1] == pytest.approx(pair_relative(*before, 0, 2)[1], rel=0.05, abs=1e-3)
+    assert merged.priors[-1].information.diagonal() == pytest.approx(0.5 / np.square([0.2, 0.2, 0.05]))
+    assert not merged.unconfirmed

@@ -3,12 +3,13 @@
 from dataclasses import replace
 from math import inf
 
+import numpy as np
 import pytest
 
 from dgorl.estimator.evidence import challenges
-from dgorl.estimator.evidence.challenges import report_contradiction, run_challenges
+from dgorl.estimator.evidence.challenges import choose_robots, report_contradiction, run_challenges
 from dgorl.estimator.expansion.challenge import Contradiction
-from dgorl.estimator.graph.component import Step
+from dgorl.estimator.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.life_cycle.robots import Record, Robots, State
 from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.recovery import Failures
@@ -89,10 +90,16 @@ def test_without_two_proven_robots_the_hypotheses_replace_the_track_and_its_verd
     blamed = SegmentKey("r4", 0, 0.0)
     searched = hypotheses_about(replace(track, paths={**track.paths, blamed: track.paths[keys[0]]}), [*keys, blamed])
     robots = checkpoint.robots.updated({blamed: Record(State.EXCLUDED, 5.0)})
+    strangers = [SegmentKey(name, 0, 0.0) for name in ("r5", "r6")]
+    unrelated = hypotheses_about(
+        replace(track, paths=dict.fromkeys(strangers, track.paths[keys[0]]), priors=()), strangers
+    )
     found = contradiction_of(track, keys[2:])
-    after = report_contradiction(replace(checkpoint, robots=robots, hypothesis_sets=(searched,)), track, found)
+    after = report_contradiction(
+        replace(checkpoint, robots=robots, hypothesis_sets=(searched, unrelated)), track, found
+    )
     assert not after.tracks
-    assert after.hypothesis_sets == (found.hypothesis_set,)
+    assert after.hypothesis_sets == (unrelated, found.hypothesis_set)
     assert after.displaced == {keys[2]}
     assert {each.state for each in after.robots.records.values()} == {State.SEARCHED}
     assert checkpoint.calibration.value("speed_scale", "r1") != after.calibration.value("speed_scale", "r1") == 0.0
@@ -108,3 +115,18 @@ def test_the_world_stays_with_the_robots_on_which_both_solutions_agree():
     assert not after.hypothesis_sets
     for calibration in (after.calibration, after.tracks[0].estimate):
         assert {"range_bias", "speed_scale"} & {each.name for each in calibration.parameters} == {"speed_scale"}
+
+
+def test_a_team_that_needs_no_challenge_does_not_keep_another_from_it(monkeypatch):
+    checkpoint, (r1, r2, r3) = team(PROVEN, PROVEN, DUE)
+    tracks = tuple(checkpoint.tracks[0].without(keys) for keys in ([r3], [r1, r2]))
+    monkeypatch.setattr(challenges, "challenge", lambda *_, **__: None)
+    after = run_challenges(replace(checkpoint, tracks=tracks), set(), Step.at(tracked_team()[1], 10.0), Failures())
+    assert after.robots[r3].trial == Trial(5.0, 5.0)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_large_team_is_challenged_around_a_robot_that_is_due(seed):
+    keys = [SegmentKey(f"r{k:02}", 0, 0.0) for k in range(30)]
+    row = Component({key: PoseSequence(0, np.array([[k, 0.0, 0.0]])) for k, key in enumerate(keys)})
+    assert set(choose_robots(row, keys[-1:], seed)) == set(keys[-8:])

@@ -4,6 +4,7 @@ from dataclasses import replace
 from math import inf
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
 from dgorl import Configuration
@@ -11,14 +12,14 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence import tracked
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
 from dgorl.estimator.following import Followed, conclude_tracking
-from dgorl.estimator.graph.component import Step
+from dgorl.estimator.graph.component import PoseSequence, Step
 from dgorl.estimator.life_cycle.robots import Evidence, Record, Robots, State
 from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.parting import continue_coasting
 from dgorl.estimator.removal import remove_robots
 from dgorl.estimator.saved.saving import save_state
 from dgorl.estimator.sensors.accidents import Accident
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from tests.support.checkpoints import hypotheses_about, tracked_team
 
@@ -82,7 +83,7 @@ def test_a_removal_spares_the_hypotheses_and_the_lone_tracks_of_others():
 
 def test_members_of_a_track_are_on_trial_unless_their_poses_were_given():
     checkpoint, view, (r1, r2, r3) = tracked_team()
-    assert find_given(Step.at(view, 10.0)) >= {r1, r2, r3}
+    assert find_given(Step.at(view, 10.0)) == {r1, r2, r3, WORLD_KEY}
     gone = SegmentKey("r4", 0, 0.0)
     before = replace(checkpoint, robots=Robots({r3: Record(State.UNCONFIRMED), gone: Record(State.PROVEN)}))
     assert states(report_members(before, {r1, gone})) == ["PROVEN", "ON_TRIAL", "ON_TRIAL", "SEARCHED"]
@@ -186,3 +187,23 @@ def test_the_pose_of_a_suspected_robot_is_not_saved_and_an_unconfirmed_one_is_ma
     assert [each.name for each in saved.members if each.is_unconfirmed] == (
         ["r2"] if state is State.UNCONFIRMED else []
     )
+
+
+def test_only_the_relative_motion_of_the_last_interval_tests_a_pose():
+    checkpoint, _, keys = tracked_team()
+    (track,) = checkpoint.tracks
+    first, poses = track.paths[keys[0]]
+    is_recent = (first + np.arange(len(poses)) >= 10)[:, None]
+    paths = {key: PoseSequence(first, poses + is_recent * [5.0 * k, 0.0, 0.0]) for k, key in enumerate(keys)}
+    on_trial = replace(checkpoint, robots=Robots(dict.fromkeys(keys, Record(State.ON_TRIAL))))
+    assert set(doubted(on_trial).values()) == {Trial(5.0)}
+    assert set(doubted(replace(on_trial, tracks=(replace(track, paths=paths),))).values()) == {Trial()}
+
+
+def test_a_saved_state_has_the_jumps_the_sources_and_the_calibration_of_absent_robots():
+    checkpoint, view, (_, r2, r3) = tracked_team()
+    track = checkpoint.tracks[0].without([r3]).with_sources([(r2, True)], are_awaited=False)
+    state = save_state(replace(checkpoint, tracks=(track,), jumps={("r1", "r2"): 4}), view, 0.0, has_fixes=True)
+    assert state.jumps == (("r1", "r2", 4),)
+    assert [each.sources for each in state.members] == [(), (True,)]
+    assert state.calibration.keys() >= {"r1", "r2", "r3"}

@@ -103,3 +103,9 @@ def test_distrusted_fixes_are_named_while_they_arrive(since, fix_age_s, is_accep
     view = SimpleNamespace(fixes={"r1": SimpleNamespace(between=lambda low, high: low <= NOW - fix_age_s <= high)})
     faults = find_wrong_fixes(checkpoint, Verdicts([source(R1 if is_accepted else R3)]), view, NOW)
     assert [(each.robot, each.since) for each in faults] == ([("r1", since)] if is_named else [])
+
+
+def test_the_fixes_of_a_robot_that_a_challenge_has_displaced_are_distrusted():
+    checkpoint, _, (r1, r2, _) = tracked_team()
+    after = settle_disputes(replace(checkpoint, displaced=frozenset([r1])), Verdicts([source(r1), source(r2)]))
+    assert after.sources.distrusted == {"r1": checkpoint.stamp}

@@ -114,5 +114,11 @@ def test_the_docks_of_all_earlier_surveys_stay_outdated():
     assert set(state.outdated.docks) == {tuple(LEFT), tuple(RIGHT), tuple(MOVED)}
 
 
+def test_the_poses_of_beacons_are_carried_over():
+    beacon = replace(COMPONENT, members=(SavedMember("b1", 0, (1.0, 2.0, 0.0), 50.0),))
+    saved = replace(RUN, settings={"beacons": {"b1": None}}, state=replace(STATE, components=(beacon,)))
+    assert carry_over(saved, saved).components == (beacon,)
+
+
 def test_nothing_is_carried_over_without_a_state():
     assert carry_over(None, RUN) is carry_over(replace(RUN, state=None), RUN) is None
