@@ -14,7 +14,7 @@ constexpr double kLastingError = 0.03;  // Multipath does not average out within
 // A graph has no states for the slow error and the offset of a link, which together are this large [m]. They
 // must not pass for the least excess.
 constexpr double kUnmodeledError = 0.1;
-constexpr double kExcessTime = 5.0;     // The excess is drawn toward the typical one within this time [s].
+constexpr double kExcessTime = 5.0;  // The excess is drawn toward the typical one within this time [s].
 // The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
 constexpr double kBlockedInformation = 0.6;
 
