@@ -68,7 +68,7 @@ SWITCHES: Mapping[str, Switch] = {
         "tracking.track:excess_of",
     ),
     "tempering": Switch("Tempering", {f"{FILTER}.tempering": 1.0}, ("lanes", "racks")),
-    "splitting": Switch("Splitting", {f"{FILTER}.largest_bend_m": inf}, ("lanes", "tags", "beacon")),
+    "splitting": Switch("Splitting", {f"{FILTER}.largest_second_order_m": inf}, ("lanes", "tags", "beacon")),
 }
 
 

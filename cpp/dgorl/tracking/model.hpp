@@ -15,7 +15,8 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
 // clang-format off
 #define DGORL_FILTER_STATISTICS(X) \
   X(slow_time_s) X(link_offset_time_s) X(offset_freedom) X(white_noise_samples) X(slow_error_samples) \
-  X(hidden_slow_factor) X(other_turn_scale_cost) X(fault_cost) X(confirming_keyframes) X(largest_bend_m) \
+  X(hidden_slow_factor) X(other_turn_scale_cost) X(fault_cost) X(confirming_keyframes) \
+  X(largest_second_order_m) \
   X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
   X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(parked_aging) \
   X(large_excess_share) X(large_excess_m) \

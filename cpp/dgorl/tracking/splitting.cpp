@@ -80,7 +80,7 @@ void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<d
 
 }  // namespace
 
-Bend::Bend(const Mixture& mixture) : length_(mixture.model->statistics.largest_bend_m) {}
+Bend::Bend(const Mixture& mixture) : length_(mixture.model->statistics.largest_second_order_m) {}
 
 void Bend::consider(const Hypothesis& h, const LinearForm& direction, double radius) {
   const double length = h.gaussian.variance(direction) / (2.0 * std::max(radius, Range::kNearest));

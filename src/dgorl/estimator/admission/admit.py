@@ -1,4 +1,4 @@
-"""The one way into a track. It widens proposed poses, judges them, and says why it refuses them."""
+"""Admits proposed poses to a track. It widens their covariance, tests them, and logs the reason for a refusal."""
 
 from __future__ import annotations
 
@@ -54,9 +54,9 @@ class Proposal:
     stamp: float
     before: Sequence[Track] = ()
     optimistic: Array | None = None
-    """The part of the component's covariance that ignores a correlation. The search's covariance is computed anew."""
+    """The part of the component's covariance that ignores a correlation. A handover computes its own covariance."""
     has_other_sensors: bool = False
-    """Whether the poses were found with other settings of the sensors."""
+    """Whether the poses were estimated with other settings of the sensors."""
     coarse: Sequence[CoarsePose] = ()
     sources: Sequence[tuple[SegmentKey, bool]] = ()
     """The members whose fixes give the world frame, each with whether these have a heading."""
@@ -83,7 +83,7 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
 def readmit_restarted(view: MeasurementView, track: Track, now: float) -> Track | None:
     """Return a track without the robots that are back by ``now`` seconds, but whose pose cannot have lasted.
 
-    The others keep their place in it, and the ranges must confirm them. The result is None if no two members remain.
+    The others stay in it, and the ranges must confirm them. The result is None if no two members remain.
     """
     if not view.absences:
         return track

@@ -56,6 +56,5 @@ def has_rested(step: Step, before: HypothesisSet) -> bool:
     since = step.now - SEARCH.idle_window_s
     if before.first_checkpoint * CHECKPOINT_INTERVAL >= since or before.unfit or before.agreed:
         return False
-    return all(
-        key in step.segments and has_stayed_parked(step.segments[key], since, step.now) for key in before.segments
-    )
+    segments = map(step.segments.get, before.segments)
+    return all(each is not None and has_stayed_parked(each, since, step.now) for each in segments)

@@ -274,7 +274,7 @@ class FilterStatistics:
     """The cost of a fault of one robot at one time, which neither an obstacle nor an accident explains."""
     confirming_keyframes: float = 3.0  # chosen
     """After a restart or a first fix, the links of a robot get this many keyframes to object to its pose."""
-    largest_bend_m: float = 0.05  # chosen
+    largest_second_order_m: float = 0.05  # chosen
     """A Gaussian is split once the second-order term of a range or of a path exceeds this length."""
 
     short_shadowing_m: float = 1.5  # chosen

@@ -1,4 +1,4 @@
-"""The tuning values of the tracker's procedures. What it assumes about the sensors is in ``statistics``."""
+"""The tuning values of the tracker's procedures. What it assumes about the sensors is in ``sensors.statistics``."""
 
 from __future__ import annotations
 
