@@ -366,6 +366,8 @@ class Configuration:
     """The direction of the world frame's x axis for GNSS, in radians counterclockwise from east."""
     gnss_antennas: Mapping[str, tuple[float, float]] = field(default_factory=lambda: MappingProxyType({}))
     """The GNSS antenna's position [x, y] in the body frame in meters, by robot name or as `default`."""
+    fix_patience: float = 60.0
+    """Fixes that contradict the world frame, and are no routine correction, replace it after this many seconds."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -390,6 +392,7 @@ class Configuration:
             "origin must be [latitude, longitude] in decimal degrees": self.origin is None
             or (abs(self.origin[0]) <= 90 and abs(self.origin[1]) <= 360),
             "origin_yaw must be in radians, from -6.3 to 6.3": abs(self.origin_yaw) <= 6.3,
+            "fix_patience must be 0 or more seconds": self.fix_patience >= 0,
             "docks must have headings in radians, from -6.3 to 6.3": all(
                 abs(theta) <= 6.3 for _, _, theta in self.docks.values()
             ),

@@ -330,6 +330,8 @@ class Fix:
     in the axes of the world: (xx, xy, xt, yy, yt, tt), or (xx, xy, yy) without a heading.
 
     A fix up to 10 s before the robot's odometry begins is its initial pose.
+
+    A pose that is set ``by_operator`` needs a heading. It is never disputed, and replaces the team's world frame.
     """
 
     robot: str
@@ -341,10 +343,12 @@ class Fix:
     heading_sigma: float | None = None
     covariance: tuple[float, ...] | None = None
     antenna: tuple[float, float] = (0.0, 0.0)
+    by_operator: bool = False
 
     def __post_init__(self) -> None:
         _check_robot(self.robot)
         _check_finite(stamp=self.stamp, x=self.x, y=self.y)
+        _require(self.theta is not None or not self.by_operator, "an operator's pose needs the heading theta")
         _require(isinstance(self.antenna, tuple) and len(self.antenna) == 2, "antenna must be a tuple (x, y) in meters")
         _check_finite(antenna_x=self.antenna[0], antenna_y=self.antenna[1])
         if self.theta is not None:
@@ -379,7 +383,7 @@ class Fix:
     def order(self) -> tuple[object, ...]:
         """A sort key that begins with the timestamp."""
         heading = inf if self.theta is None else self.theta
-        return self.stamp, self.robot, self.full_covariance, self.x, self.y, heading, self.antenna
+        return self.stamp, self.robot, self.full_covariance, self.x, self.y, heading, self.antenna, self.by_operator
 
 
 @dataclass(frozen=True, slots=True)
