@@ -48,7 +48,6 @@ SWITCHES: Mapping[str, Switch] = {
     "accidents": Switch("Accidents", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)),
     "disowning": _bypass("Dropping a path that a faulty gyro has bent", "pipeline:find_disowned", _always(set())),
     "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False))),
-    "linear": _veto("The veto of an uncertain position", "select_linear_pairs", _argument(2)),
     "rigid": _veto("The veto of a free rotation", "select_rigid_pairs", _argument(3)),
     "same": _bypass("The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True)),
     "strayed": _bypass("The refusal of a replay", "admission.admit:_has_strayed", _always(False)),
@@ -58,9 +57,6 @@ SWITCHES: Mapping[str, Switch] = {
     ),
     "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
     "parting": Switch("Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, (), "parting:find_groups"),
-    "handover": Switch(
-        "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, BLOCKED
-    ),
     "mismatch": Switch(
         "The widening for a mismatch",
         {"tracking.tuning:TRACKING.widening_sigmas": 1e3},

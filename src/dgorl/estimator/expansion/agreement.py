@@ -99,23 +99,6 @@ def _compare_views(old: Component, new: Component, pair: tuple[SegmentKey, Segme
     return list(map(_View, is_same.tolist(), has_moved))
 
 
-def select_linear_pairs(optima: Optima, body: Indices, pairs: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
-    """Return those ``pairs`` whose components ``body`` (n,) are accurate enough for the Laplace approximation.
-
-    A wider posterior curves along the circle of equal range, and its single optimum does not rule out other poses.
-    The σ is compared with the smallest distance between the components, because a robot that may be anywhere around its
-    neighbor looks accurate from afar. One direction is enough, because a stationary robot's heading is never observed.
-    """
-    positions = optima.relative[0, :, :2]
-    distances = np.maximum(np.linalg.norm(positions[:, None] - positions, axis=2), SEARCH.min_ratio_distance_m)
-
-    def is_linear(a: int, b: int) -> bool:
-        sigma = distances[a, b] * min(_position_sigma_ratio(optima, a, b), _position_sigma_ratio(optima, b, a))
-        return bool(sigma <= SEARCH.max_pair_sigma_ratio * distances[body == body[a]][:, body == body[b]].min())
-
-    return [pair for pair in pairs if is_linear(*pair)]
-
-
 def is_compact(optima: Optima) -> bool:
     """Return whether the best hypothesis is narrow enough for a Gaussian approximation of all positions."""
     count = optima.relative.shape[1]

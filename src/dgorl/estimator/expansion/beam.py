@@ -18,7 +18,6 @@ from dgorl.estimator.expansion.agreement import (
     agreement,
     has_same_position,
     is_compact,
-    select_linear_pairs,
     select_rigid_pairs,
 )
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
@@ -211,7 +210,7 @@ def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tu
 
 
 def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> list[tuple[SegmentKey, SegmentKey]]:
-    """Return the pairs of robots whose new relative pose is observable, accurate and equal in all likely optima."""
+    """Return the pairs of robots whose new relative pose is observable, and equal in all likely optima."""
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.
@@ -227,7 +226,6 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
             >= SEARCH.acceptance_probability
         )
     ]
-    agreed = select_linear_pairs(optima, body, agreed)
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
     return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
 

@@ -10,7 +10,6 @@ from math import hypot, inf, radians, sqrt
 import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
-from dgorl.estimator.admission.tuning import ADMISSION
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
@@ -26,6 +25,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
+from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -481,9 +481,9 @@ def _as_relative(mode: PeerHypothesis) -> Relative:
 
 
 def _widen_searched(mode: PeerHypothesis) -> Relative:
-    """Return a pose that only the search has. A graph's covariance is too small, so it is widened as in a handover."""
+    """Return a pose that only the search has. A graph's covariance is too small, so it is widened."""
     pose, covariance, tangent = _as_relative(mode)
-    factor = ADMISSION.replay_variance_factor
+    factor = OUTPUT.searched_variance_factor
     return limit_to_uniform_heading(Relative(pose, factor * covariance, factor * tangent))
 
 

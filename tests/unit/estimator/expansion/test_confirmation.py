@@ -1,11 +1,8 @@
 """A relative pose is accepted only if the same pose was found twice, for robots that nothing blames."""
 
-from types import SimpleNamespace
-
 import numpy as np
-import pytest
 
-from dgorl.estimator.expansion.agreement import has_same_position, select_linear_pairs
+from dgorl.estimator.expansion.agreement import has_same_position
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.graph.component import Component, PoseSequence
 from dgorl.estimator.store.segments import SegmentKey
@@ -36,10 +33,3 @@ def test_a_blamed_robot_is_never_accepted():
 
     assert accepted() == [(A, B)]
     assert not accepted(B)
-
-
-@pytest.mark.parametrize(("neighbor_x", "is_linear"), [(5.0, True), (38.0, False)])
-def test_a_newcomer_must_be_well_determined_for_its_nearest_neighbor(neighbor_x, is_linear):
-    poses = np.array([[[0.0, 0.0, 0.0], [neighbor_x, 0.0, 0.0], [40.0, 0.0, 0.0]]])
-    optima = SimpleNamespace(relative=poses, covariance=np.diag([0.0] * 6 + [0.01, 4.0, 0.01])[None])
-    assert select_linear_pairs(optima, np.array([0, 0, 1]), [(0, 2)]) == [(0, 2)] * is_linear

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.estimator.expansion.agreement import agreement, pair_relative, select_distinct, select_linear_pairs
+from dgorl.estimator.expansion.agreement import agreement, pair_relative, select_distinct
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct, probabilities, select_new_optima
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -135,37 +135,6 @@ def test_the_covariance_of_a_pair_matches_samples(seed):
     step = se2.between(T_a_b, se2.between(moved[:, 2], moved[:, 1]))
     scale = np.sqrt(np.outer(np.diag(spread), np.diag(spread)))
     np.testing.assert_allclose(np.cov(step.T) / scale, spread / scale, atol=0.03)
-
-
-def is_determined(distance: float, covariance: Array) -> bool:
-    optima = one_robot(along_x(distance), 1.0, [0.0])
-    optima.covariance[0, 3:, 3:] = covariance
-    return bool(select_linear_pairs(optima, np.arange(2), [(0, 1)]))
-
-
-def test_a_pair_is_well_determined_if_either_robot_can_locate_the_other():
-    d = 20.0
-    assert is_determined(d, np.diag([0.1, (0.9 * SEARCH.max_pair_sigma_ratio * d) ** 2, 0.01]))
-    # A stationary robot has a known position and an unobservable heading.
-    assert is_determined(d, np.diag([0.1, 0.1, np.pi**2]))
-    # The reverse case: the observer's own heading is unobservable.
-    arm = np.array([0.0, d, 1.0])  # b's frame turns about a
-    assert is_determined(d, 0.01 * np.eye(3) + np.pi**2 * np.outer(arm, arm))
-    # At short distances, the limit is relative to SEARCH.min_ratio_distance_m.
-    assert is_determined(
-        0.5, np.diag([1.0, 1.0, 0.1]) * (0.9 * SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m) ** 2
-    )
-    assert not is_determined(
-        0.5, np.diag([1.0, 1.0, 0.1]) * (1.1 * SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m) ** 2
-    )
-
-
-def test_a_ring_of_solutions_is_not_well_determined():
-    """Ranges alone leave a ring, which is uncertain across the line of sight in the frames of both robots."""
-    d = 20.0
-    across = np.array([0.0, d, 0.0])
-    assert not is_determined(d, 0.01 * np.eye(3) + np.outer(across, across) + np.diag([0, 0, np.pi**2]))
-    assert not is_determined(d, np.diag([0.01, (1.1 * SEARCH.max_pair_sigma_ratio * d) ** 2, np.pi**2]))
 
 
 # ---- candidate poses of a peer ----
