@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from math import cos, pi, sin
 
 import numpy as np
@@ -28,6 +29,30 @@ LOST_EVERY_S = 150.0
 """The robot is lost in the middle of each period of this length."""
 
 
+@dataclass(frozen=True)
+class ConsumerGnss:
+    """The errors of a consumer receiver, measured on five of the NCLT recordings.
+
+    These are described by Carlevaris-Bianco, Ushani and Eustice (IJRR 2016).
+    """
+
+    sigma_m: float = 3.7
+    correlation_s: float = 35.0
+    outage_every_s: float = 900.0
+    outage_s: tuple[float, float] = (10.0, 400.0)
+    large_after_outage: float = 0.6
+    """This share of the outages ends with a large error."""
+    ramp_every_s: float = 1600.0
+    ramp_speed: float = 1.0
+    """Other large errors grow at this speed in meters per second."""
+    large_m: tuple[float, float] = (20.0, 120.0)
+    large_s: tuple[float, float] = (10.0, 220.0)
+    """Each pair holds the limits of a log-uniform distribution."""
+
+
+CONSUMER = ConsumerGnss()
+
+
 def simulate_fixes(scenario: Scenario, name: str, poses: Array, stamps: Array) -> Iterator[Fix]:
     """Yield the fixes of one robot, given its true ``poses`` (T, 3) at the times ``stamps`` (T,)."""
     steps = np.diff(poses, axis=0)
@@ -45,6 +70,37 @@ def simulate_fixes(scenario: Scenario, name: str, poses: Array, stamps: Array) -
         errors = _gauss_markov(scenario.generator(f"gnss {name}"), np.diff(stamps) / GNSS_CORRELATION_S, 2)
         for stamp, (x, y) in zip(stamps.tolist(), (poses[:, :2] + GNSS_SIGMA_M * errors).tolist(), strict=True):
             yield Fix(name, stamp, x, y, sigma=GNSS_SIGMA_M)
+    if "consumer_gnss" in scenario.fixes:
+        positions = poses[:, :2] + _consumer_errors(scenario.generator(f"consumer gnss {name}"), stamps)
+        is_known = np.isfinite(positions[:, 0])
+        for stamp, (x, y) in zip(stamps[is_known].tolist(), positions[is_known].tolist(), strict=True):
+            yield Fix(name, stamp, x, y, sigma=CONSUMER.sigma_m)
+
+
+def _consumer_errors(random: np.random.Generator, stamps: Array) -> Array:
+    """Return the errors (T, 2) of a consumer receiver in meters, which are NaN during its outages."""
+
+    def draw(limits: tuple[float, float]) -> float:
+        return float(np.exp(random.uniform(*np.log(limits))))
+
+    def draw_onsets(every_s: float) -> Array:
+        return random.uniform(0.0, stamps[-1], random.poisson(stamps[-1] / every_s))
+
+    def add_large_error(begin: float, speed: float) -> None:
+        is_affected = (stamps > begin) & (stamps < begin + draw(CONSUMER.large_s))
+        sizes = np.minimum(speed * (stamps[is_affected] - begin), draw(CONSUMER.large_m))
+        direction = random.uniform(-pi, pi)
+        errors[is_affected] += np.outer(sizes, (cos(direction), sin(direction)))
+
+    errors = CONSUMER.sigma_m * _gauss_markov(random, np.diff(stamps) / CONSUMER.correlation_s, 2)
+    for begin in draw_onsets(CONSUMER.ramp_every_s):
+        add_large_error(begin, CONSUMER.ramp_speed)
+    for begin in draw_onsets(CONSUMER.outage_every_s):
+        end = begin + draw(CONSUMER.outage_s)
+        errors[(stamps > begin) & (stamps <= end)] = np.nan
+        if random.uniform() < CONSUMER.large_after_outage:
+            add_large_error(end, np.inf)
+    return np.asarray(errors)
 
 
 def _pose_fixes(name: str, stamps: Array, poses: Array, errors: Array, sigmas: tuple[float, float]) -> Iterator[Fix]:

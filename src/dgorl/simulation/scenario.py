@@ -206,8 +206,11 @@ class Scenario:
     """Factor on the reach of ranges and RSSI for each rack that a link crosses, from 0 to 1."""
     range_slow_distance: float = 0.0
     """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's excess."""
-    fixes: tuple[Literal["docks", "map", "lost", "gnss"], ...] = ()
-    """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS."""
+    fixes: tuple[Literal["docks", "map", "lost", "gnss", "consumer_gnss"], ...] = ()
+    """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS.
+
+    Consumer GNSS has outages, and errors of tens of meters that last about a minute.
+    """
     breaks: int = 1
     """Number of breaks in a shift. They are evenly spaced, and each lasts `break_time`."""
     multipath: bool = False
