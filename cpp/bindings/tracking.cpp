@@ -67,9 +67,10 @@ SourceModel source_of(nb::handle given) {
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
                 const std::vector<double>& classes, std::array<double, 2> radio, bool learns,
                 std::array<int, 2> levels, std::array<double, 3> jump, double wrong_scale, double tag_offset,
-                double antenna_offset) {
-  TrackerModel model{{},        {},      {},      classes, radio[0],    radio[1],   learns,        levels[0],
-                     levels[1], jump[0], jump[1], jump[2], wrong_scale, tag_offset, antenna_offset};
+                double antenna_offset, double routine_step) {
+  TrackerModel model{
+      {},        {},      {},      classes, radio[0],    radio[1],   learns,         levels[0],
+      levels[1], jump[0], jump[1], jump[2], wrong_scale, tag_offset, antenna_offset, routine_step};
 #define DGORL_READ(name) model.statistics.name = field<double>(statistics, #name);
   DGORL_FILTER_STATISTICS(DGORL_READ)
 #undef DGORL_READ
@@ -310,17 +311,47 @@ nb::list fix_sources(const Run& run) {
     if (mixture.members[k].fixed_at() == -INFINITY) continue;
     for (const TrackedLink& link : mixture.links)
       if (link.key[1] == k || link.key[2] == k) linked_at = std::max(linked_at, link.stamp);
-    for (const bool has_heading : {false, true})
-      if (const FixSource& source = mixture.members[k].fix_sources[has_heading]; source.stamp > -INFINITY)
-        out.append(nb::make_tuple(k, has_heading, source.stamp, source.wrong_since, linked_at));
+    for (const bool has_heading : {false, true}) {
+      const FixSource& source = mixture.members[k].fix_sources[has_heading];
+      if (source.stamp == -INFINITY) continue;
+      const Gaussian& best = mixture.best().gaussian;
+      nb::list mount;
+      for (const int state : source.mount)
+        mount.append(
+            nb::make_tuple(best.value(state), state == kNoState ? 0.0 : best.covariance(state, state)));
+      out.append(nb::make_tuple(k, has_heading, source.stamp, source.wrong_since, linked_at,
+                                source.has_agreed, source.degraded_since, nb::tuple(mount)));
+    }
   }
   return out;
 }
 
-Tracker placed_by_fix(const Run& run, int member, bool has_heading, bool is_awaited) {
-  Track track = *run.track;
-  require(member >= 0 && member < track.mixture.size(), "member: index out of range");
-  place_by_fix(track.mixture, member, has_heading, is_awaited);
+nb::list placements(const Run& run) {
+  nb::list out;
+  for (int k = 0; k < run.track->mixture.size(); ++k) {
+    const TrackedMember& member = run.track->mixture.members[k];
+    const double moved_at = member.odometry_record.moved_at;
+    const bool has_moved = moved_at > member.placement.stamp && moved_at < INFINITY;
+    if (member.placement.stamp < INFINITY)
+      out.append(nb::make_tuple(k, member.placement.by_operator, has_moved));
+  }
+  return out;
+}
+
+Track copy_for(const Run& run, int member) {
+  require(member >= 0 && member < run.track->mixture.size(), "member: index out of range");
+  return *run.track;
+}
+
+Tracker with_source(const Run& run, int member, bool has_heading) {
+  Track track = copy_for(run, member);
+  note_source(track.mixture, member, has_heading);
+  return Tracker(std::move(track));
+}
+
+Tracker with_placement(const Run& run, int member, bool by_operator, bool is_awaited) {
+  Track track = copy_for(run, member);
+  note_placement(track.mixture, member, by_operator, is_awaited);
   return Tracker(std::move(track));
 }
 
@@ -348,7 +379,7 @@ void bind_tracking(nb::module_& m) {
   nb::class_<Model>(m, "TrackerModel")
       .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,
            "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0,
-           "antenna_offset"_a = 0.0);
+           "antenna_offset"_a = 0.0, "routine_step"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("publish", &publish_run, "component"_a)
       .def("tag_jumps", &tag_jumps)
@@ -372,7 +403,9 @@ void bind_tracking(nb::module_& m) {
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
            "parameters"_a, "anchor"_a)
       .def("fix_sources", &fix_sources)
-      .def("place_by_fix", &placed_by_fix, "member"_a, "has_heading"_a, "is_awaited"_a)
+      .def("placements", &placements)
+      .def("with_source", &with_source, "member"_a, "has_heading"_a)
+      .def("with_placement", &with_placement, "member"_a, "by_operator"_a, "is_awaited"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

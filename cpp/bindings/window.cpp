@@ -106,8 +106,8 @@ void add_link(Builder& builder, std::array<int, 2> members, std::array<double, 2
 }
 
 void add_fix(Builder& builder, int member, double stamp, std::array<double, 2> position,
-             std::optional<double> heading, const std::array<double, 6>& upper,
-             std::array<double, 2> antenna) {
+             std::optional<double> heading, const std::array<double, 6>& upper, std::array<double, 2> antenna,
+             double mount_sigma) {
   if (member < 0 || member >= static_cast<int>(builder.open().members.size()))
     throw std::invalid_argument("member: index out of range");
   const auto [xx, xy, xt, yy, yt, tt] = upper;
@@ -115,7 +115,7 @@ void add_fix(Builder& builder, int member, double stamp, std::array<double, 2> p
   covariance << xx, xy, xt, xy, yy, yt, xt, yt, tt;
   const Vector3 pose(position[0], position[1], heading.value_or(0.0));
   builder.open().fixes.push_back(
-      {member, stamp, pose, covariance, heading.has_value(), Vector2(antenna.data())});
+      {member, stamp, pose, covariance, heading.has_value(), Vector2(antenna.data()), mount_sigma});
 }
 
 void leave_out(Builder& builder, nb::handle keys) {
@@ -230,7 +230,7 @@ void bind_window(nb::module_& m) {
       .def("add_anchor", &add_anchor, "name"_a, "place"_a, "antennas"_a, "heights"_a.none())
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("add_fix", &add_fix, "member"_a, "stamp"_a, "position"_a, "heading"_a.none(), "covariance"_a,
-           "antenna"_a)
+           "antenna"_a, "mount_sigma"_a)
       .def("copy", &Builder::copy)
       .def("leave_out", &leave_out, "keys"_a)
       .def(

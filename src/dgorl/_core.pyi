@@ -593,6 +593,7 @@ class Component:
         heading: float | None,
         covariance: Sequence[float],
         antenna: Sequence[float],
+        mount_sigma: float,
     ) -> None:
         """Add a fix for the tracker. ``covariance`` is the upper triangle in the axes of the world."""
     def add_link(
@@ -662,7 +663,8 @@ class TrackerModel:
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
     ``jump``, which is in meters, in meters per meter of distance and in radians. ``wrong_scale`` is the probability
     that the ranges are at fault if the wheels of all robots disagree with them. ``tag_offset`` is the prior variance
-    of the range offset between a member and a tag, and ``antenna_offset`` is that of each single antenna.
+    of the range offset between a member and a tag, and ``antenna_offset`` is that of each single antenna. A map may
+    step by ``routine_step`` meters without a dispute.
     """
 
     def __init__(
@@ -678,6 +680,7 @@ class TrackerModel:
         wrong_scale: float = 0.0,
         tag_offset: float = 0.0,
         antenna_offset: float = 0.0,
+        routine_step: float = 0.0,
     ) -> None: ...
 
 _Team = tuple[_Array, _Array]
@@ -720,9 +723,13 @@ class TrackerRun:
         """Return the two members and the count of each pair whose pose has jumped since the tracker's start."""
     def restart(self, members: Sequence[bool], parameters: Sequence[bool], keeps_world: bool = True) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
-    def fix_sources(self) -> list[tuple[int, bool, float, float, float]]:
-        """Return each source of fixes as its member, followed by the other fields of ``fixes.sources.Source``."""
-    def place_by_fix(self, member: int, has_heading: bool, is_awaited: bool) -> Tracker:
+    def fix_sources(self) -> list[tuple[int, bool, float, float, float, bool, float, tuple[tuple[float, float], ...]]]:
+        """Return each source of fixes as its member, followed by the other fields of ``verdicts.Source``."""
+    def placements(self) -> list[tuple[int, bool, bool]]:
+        """Return each member that a fix has given its pose, followed by the fields of ``verdicts.Placement``."""
+    def with_source(self, member: int, has_heading: bool) -> Tracker:
+        """Return a tracker whose world frame rests on a source of a member's fixes."""
+    def with_placement(self, member: int, by_operator: bool, is_awaited: bool) -> Tracker:
         """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""

@@ -74,7 +74,7 @@ def follow(log, initial="known", **settings):
 
 def assert_never_wrong(log, estimates):
     for estimate in (each for by_ego in estimates.values() for each in by_ego.values()):
-        for name in set(log.robots) - {estimate.robot}:
+        for name in set(log.robots) & set(estimate):
             if estimate[name].status in LOCATED:
                 meters, sigmas, _ = position_error(log, estimate, name)
                 assert meters < 1.0 or sigmas < 5.0, (estimate.stamp, estimate.robot, name)

@@ -4,6 +4,8 @@
 #include <Eigen/LU>
 
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/fix_errors.hpp"
+#include "dgorl/tracking/loosening.hpp"
 
 namespace dgorl {
 namespace {
@@ -19,15 +21,6 @@ Matrix3 whitening_of(const Fix& fix) {
   return out;
 }
 
-// A pose whose heading has drifted lies on an arc. Its ellipse lacks the bend of that arc, which a fix shows.
-void add_bend(Hypothesis& h, int pose) {
-  Gaussian& g = h.gaussian;
-  const int x = 3 * pose;
-  const double bend =
-      std::min(g.covariance(x + 2, x + 2), 1.0) * (g.covariance(x, x) + g.covariance(x + 1, x + 1));
-  for (const int state : {x, x + 1}) g.add_covariance(state, state, 0.5 * bend);
-}
-
 class FixCorrection {
  public:
   FixCorrection(Mixture& mixture, const FixObservation& z, FixSource& source)
@@ -38,41 +31,23 @@ class FixCorrection {
         whiten_(whitening_of(z.fix)),
         first_axis_(z.fix.has_heading ? 0 : 1) {}
 
-  // Moves the source's error to the time of the fix.
-  void age_source() {
-    const double gap = z_.fix.stamp - source_.stamp;
-    const double times = z_.fix.has_heading ? source_.travel / statistics_.map_error_travel_m
-                                            : gap / statistics_.gnss_error_time_s;
-    const double kept = source_.is_wrong() ? 0.0 : std::exp(-times);
-    source_.stamp = z_.fix.stamp;
-    source_.travel = 0.0;
-    const double variance = lasting_variance();
-    for (int axis = first_axis_; axis < 3; ++axis) {
-      const int state = source_.states[axis];
-      for (Hypothesis& h : mixture_.hypotheses) {
-        if (state == kNoState)
-          source_.states[axis] = h.gaussian.append(kNoState, 0.0, variance);
-        else
-          h.gaussian.fade(state, kept, variance * (1.0 - square(kept)));
-      }
-    }
-    if (gap <= statistics_.fix_pause_s) return;
-    source_.wrong_since = INFINITY;
-    for (Hypothesis& h : mixture_.hypotheses)
-      for (const int pose : {z_.fix.member, mixture_.size()}) add_bend(h, pose);
-  }
-
   // A wrong source keeps its error, so it must come back. It is not enough that the team grows uncertain.
   void judge_source() {
-    const auto axes = expect(mixture_, mixture_.best(), z_, Matrix3::Identity());
+    const auto axes = expect(mixture_, mixture_.best(), z_, source_, Matrix3::Identity());
     const Vector3 error(axes[0].residual, axes[1].residual, z_.fix.has_heading ? axes[2].residual : 0.0);
     const bool persists = source_.is_wrong() && size_of(error) > 0.5 * size_of(source_.error);
-    if (size_of(error) < 1.0 || (!persists && fits_any_hypothesis())) {
+    // No GNSS error lasts this long, so the odometry is wrong or the receiver is broken.
+    const bool is_overdue = z_.fix.stamp - source_.degraded_since > statistics_.longest_error_s;
+    if (size_of(error) < 1.0 || (!persists && !is_overdue && fits_any_hypothesis())) {
       source_.wrong_since = INFINITY;
     } else if (!source_.is_wrong()) {
       source_.wrong_since = z_.fix.stamp;
       source_.error = error;
+    } else if (z_.fix.has_heading ? follow_step(error) : !is_overdue && begin_large_error()) {
+      source_.wrong_since = INFINITY;
     }
+    if (size_of(error) < 1.0 && is_overdue) source_.degraded_since = INFINITY;
+    source_.has_agreed |= !source_.is_wrong();
   }
 
   void update() const {
@@ -92,14 +67,23 @@ class FixCorrection {
   }
 
  private:
-  // The part of their error that GNSS receivers share does not average out, so each counts it for all.
-  double lasting_variance() const {
-    if (z_.fix.has_heading) return 1.0;
-    const auto receivers =
-        std::count_if(mixture_.members.begin(), mixture_.members.end(), [&](const auto& each) {
-          return z_.fix.stamp - each.fix_sources[0].stamp <= statistics_.fix_pause_s;
-        });
-    return 1.0 + statistics_.gnss_shared_share * static_cast<double>(receivers - 1);
+  // Lets the world follow a small step of its only map, as at a loop closure. Returns whether this is one.
+  bool follow_step(const Vector3& error) {
+    const bool is_small = error.head<2>().norm() <= mixture_.model->routine_step &&
+                          std::abs(error.z()) <= statistics_.wrong_fix_rad;
+    const LinkedGroup group(mixture_, z_.fix.member, z_.fix.stamp);
+    if (!is_small || !source_.has_agreed || group.is_held_without(source_)) return false;
+    group.loosen(error);
+    return true;
+  }
+
+  // Lets a position's lasting error take up its jump, if GNSS can be that wrong. Returns whether it has.
+  bool begin_large_error() {
+    const auto axes = expect(mixture_, mixture_.best(), z_, source_, whiten_);
+    const double size = square(axes[1].residual) + square(axes[2].residual);
+    if (size > square(statistics_.wrong_fix_sigmas * statistics_.large_error_sigmas)) return false;
+    enlarge_error(mixture_, z_.fix, source_, size / 2.0);
+    return true;
   }
 
   // Returns an error in units of the smallest one that can make a fix wrong.
@@ -109,7 +93,7 @@ class FixCorrection {
   }
 
   std::array<Expectation, 3> innovations(const Hypothesis& h) const {
-    std::array<Expectation, 3> axes = expect(mixture_, h, z_, whiten_);
+    std::array<Expectation, 3> axes = expect(mixture_, h, z_, source_, whiten_);
     for (int axis = first_axis_; axis < 3; ++axis) {
       axes[axis].residual -= h.gaussian.value(source_.states[axis]);
       axes[axis].row.add(source_.states[axis], 1.0);
@@ -143,13 +127,15 @@ void correct(Mixture& mixture, const FixObservation& z, bool is_used) {
   FixCorrection correction(mixture, z, source);
   if (!z.key) {
     mixture.activate(member.odometry[OdometryCalibration::kLag]);
-    correction.age_source();
+    age_source(mixture, z.fix, source);
   }
   correction.judge_source();
-  if (is_used && !source.is_wrong())
+  if (is_used && !source.is_wrong()) {
     correction.update();
-  else if (z.key)
+    if (!z.fix.has_heading) review_error(mixture, z.fix, source);
+  } else if (z.key) {
     for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(*z.key);
+  }
 }
 
 // A turn of one radian changes the view of a map about as much as one meter of travel.

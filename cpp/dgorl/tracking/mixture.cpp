@@ -34,12 +34,7 @@ int count_robots(const Mixture& mixture) {
 
 // Marks the largest group of members that measurements since a time [s] connect, or all if there are none.
 std::vector<char> find_linked_group(const Mixture& mixture, double since) {
-  std::vector<int> group(mixture.size());
-  std::iota(group.begin(), group.end(), 0);
-  for (const TrackedLink& link : mixture.links) {
-    const int one = group[link.key[1]], other = group[link.key[2]];
-    if (link.stamp > since && one != other) std::replace(group.begin(), group.end(), one, other);
-  }
+  const std::vector<int> group = mixture.label_groups(since);
   std::vector<int> sizes(mixture.size());
   for (const int each : group) ++sizes[each];
   const auto largest = std::max_element(sizes.begin(), sizes.end());
@@ -119,6 +114,16 @@ std::vector<double> Hypothesis::offset_of(const Hypothesis& other, int poses) co
   for (int k = 0; k < gaussian.size(); ++k) offset[k] = other.gaussian[k] - gaussian[k];
   for (int k = 0; k < poses; ++k) offset[3 * k + 2] = wrap(offset[3 * k + 2]);
   return offset;
+}
+
+std::vector<int> Mixture::label_groups(double since) const {
+  std::vector<int> labels(size());
+  std::iota(labels.begin(), labels.end(), 0);
+  for (const TrackedLink& link : links) {
+    const int one = labels[link.key[1]], other = labels[link.key[2]];
+    if (link.stamp > since && one != other) std::replace(labels.begin(), labels.end(), one, other);
+  }
+  return labels;
 }
 
 std::size_t Mixture::budget() const {
@@ -281,11 +286,17 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
   for (int k = 0; k < size(); ++k) {
     const bool is_probed = poses_there[k] >= 0 && !members[k].odometry_record.has_shown_turns;
     members[k].turn_probe = is_probed ? keep(other.members[poses_there[k]].turn_probe) : kNoState;
+    const bool stays_in_world = has_world && poses_there[k] >= 0;
     members[k].fix_sources = {};
-    if (has_world && poses_there[k] >= 0) members[k].fix_sources = other.members[poses_there[k]].fix_sources;
+    members[k].placement = {};
+    if (stays_in_world) {
+      members[k].fix_sources = other.members[poses_there[k]].fix_sources;
+      members[k].placement = other.members[poses_there[k]].placement;
+    }
     for (FixSource& source : members[k].fix_sources) {
       const bool is_forgotten = source.travel > kForgottenFix * model->statistics.map_error_travel_m;
       for (int& state : source.states) state = is_forgotten ? kNoState : keep(state);
+      for (int& state : source.mount) state = keep(state);
     }
   }
   for (const Hypothesis& h : other.hypotheses) {

@@ -30,14 +30,30 @@ struct OdometryRecord {
 
 // What all hypotheses know about one source of a member's fixes.
 struct FixSource {
+  static constexpr int kYaw = 2, kDelay = 3;
   // The lasting error of the heading, x and y, in units of the stated standard deviations.
   std::array<int, 3> states = {kNoState, kNoState, kNoState};
-  double stamp = -INFINITY;         // of its last fix [s]
-  double travel = 0.0;              // of its member since then [m]
-  double wrong_since = INFINITY;    // since when [s] the team has contradicted it
-  Vector3 error = Vector3::Zero();  // the fix minus the team's estimate at that time
+  // The pose (x, y, yaw) of the measured frame beyond the stated one, and the age of a fix at its timestamp.
+  std::array<int, 4> mount = {kNoState, kNoState, kNoState, kNoState};
+  double scale = 1.0;        // the present factor on the variance of the lasting error
+  double stamp = -INFINITY;  // of its last fix [s]
+  bool is_coarse = false;  // whether that fix was a position whose error can drift as fast as a robot drives
+  double gap = INFINITY;   // before that fix [s]
+  double travel = 0.0;     // of its member since then [m]
+  double followed = 0.0;   // the travel [m] between all fixes without a pause
+  double wrong_since = INFINITY;     // since when [s] the team has contradicted it
+  Vector3 error = Vector3::Zero();   // the fix minus the team's estimate at that time
+  double degraded_since = INFINITY;  // since when [s] its lasting error has been far larger than stated
+  bool has_agreed = false;           // whether any of its fixes has been accepted in this world frame
 
   bool is_wrong() const { return wrong_since < INFINITY; }
+  bool is_degraded() const { return degraded_since < INFINITY; }
+};
+
+// How a member has been given its pose in the world frame, if that was not through the others.
+struct Placement {
+  double stamp = INFINITY;
+  bool by_operator = false;
 };
 
 // What all hypotheses know about one member.
@@ -50,7 +66,8 @@ struct TrackedMember {
   std::vector<OdometryClass> classes = {};  // A beacon has none.
   OdometryRecord odometry_record = {};
   std::array<FixSource, 2> fix_sources = {};  // without and with a heading
-  int turn_probe = kNoState;                  // see first_turn.hpp
+  Placement placement = {};
+  int turn_probe = kNoState;  // see first_turn.hpp
 
   double fixed_at() const { return std::max(fix_sources[0].stamp, fix_sources[1].stamp); }
   // Returns whether a fix since a time [s] agrees with its pose.
@@ -222,6 +239,8 @@ struct Mixture {
     return h.choices.is_stalled(member) ||
            (member < kMaxOddRobots && h.choices.creeping[member] && members[member].odometry_record.is_slow);
   }
+  // Returns for each member a label, which those share that measurements since a time [s] connect.
+  std::vector<int> label_groups(double since) const;
   // Returns how many hypotheses are kept.
   std::size_t budget() const;
   // Returns for each hypothesis the index of the likeliest one of its mode.

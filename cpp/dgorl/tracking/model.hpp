@@ -29,7 +29,8 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(stall_heading_noise) X(creep_speed) X(creep_cost) X(accident_memory_s) X(short_shadowing_m) \
   X(long_shadowing_m) X(shadowing_cost) X(tempering) \
   X(map_error_travel_m) X(gnss_error_time_s) X(gnss_shared_share) X(wrong_fix_sigmas) X(wrong_fix_m) \
-  X(wrong_fix_rad) X(fix_pause_s) \
+  X(wrong_fix_rad) X(fix_pause_s) X(fix_yaw_rad) X(fix_delay_s) X(gnss_freedom) X(usual_error_sigmas) \
+  X(large_error_sigmas) X(large_error_time_s) X(disagreement_time_s) X(longest_error_s) \
   X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
   X(tag_antenna_time_s) X(tag_body_excess_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on
@@ -92,6 +93,7 @@ struct TrackerModel {
   double wrong_scale_probability;
   double tag_offset;               // the prior variance of the range offset between a member and a tag
   double antenna_offset;           // that of the offset of each single antenna that measures a tag
+  double routine_step;             // A map may step by this much [m] at any time.
   double clear_time = kClearTime;  // the first guess of the mean time [s] for which a link stays clear
 };
 

@@ -20,6 +20,17 @@ void add_sensor(LinearForm& to, const SensorPose& sensor, const Vector3& by) {
                                         by.z() * sensor.rows[2].factor[k]);
 }
 
+// Adds the derivatives of a sensor's position and heading by one state.
+inline void add_state(SensorPose& to, int state, const Vector2& by_position, double by_heading) {
+  if (state == kNoState) return;
+  const double by[] = {by_position.x(), by_position.y(), by_heading};
+  for (int axis = 0; axis < 3; ++axis) {
+    LinearForm& row = to.rows[axis];
+    row.index[row.size] = state;
+    row.factor[row.size++] = by[axis];
+  }
+}
+
 // How a member moves from its pose in the mixture to the time of a measurement, in the common frame.
 struct SensorMotion {
   Vector2 moved, velocity;
@@ -68,13 +79,7 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   out.pose.x = position.x();
   out.pose.y = position.y();
   const auto add = [&](int at, const Vector2& by_position, double by_heading) {
-    if (at == kNoState) return;
-    const double by[] = {by_position.x(), by_position.y(), by_heading};
-    for (int axis = 0; axis < 3; ++axis) {
-      LinearForm& row = out.rows[axis];
-      row.index[row.size] = at;
-      row.factor[row.size++] = by[axis];
-    }
+    add_state(out, at, by_position, by_heading);
   };
   const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
   add(x, {1.0, 0.0}, 0.0);
@@ -111,6 +116,24 @@ std::array<SensorPose, 2> locate_ends(const Mixture& mixture, const Hypothesis& 
   }
   return {linearize(mixture, h, a, delay, has_lever_arm, of_a, for_a),
           linearize(mixture, h, b, delay, has_lever_arm, of_b, for_b)};
+}
+
+// Returns the frame that a source of fixes measures, at the time that a fix really describes.
+SensorPose locate_source(const Mixture& mixture, const Hypothesis& h, SensorPlace place,
+                         const FixSource& source) {
+  const auto [ahead, left, yaw, delay] = source.mount;
+  place.antenna += Vector2(h.gaussian.value(ahead), h.gaussian.value(left));
+  place.shift -= h.gaussian.value(delay);
+  const SensorMotion motion = move_sensor(mixture, h, place, kNoParameter);
+  SensorPose out = linearize(mixture, h, place, kNoParameter, false, motion, motion);
+  const Pose body(0.0, 0.0, motion.heading);
+  add_state(out, ahead, body.rotate({1.0, 0.0}), 0.0);
+  add_state(out, left, body.rotate({0.0, 1.0}), 0.0);
+  add_state(out, yaw, Vector2::Zero(), 1.0);
+  add_state(out, delay, -motion.velocity - motion.rate * quarter_turn(body.rotate(place.antenna)),
+            -motion.rate);
+  out.pose = Pose(out.pose.x, out.pose.y, motion.heading + h.gaussian.value(yaw));
+  return out;
 }
 
 // Compares a `measured` pose of b in the frame of a with the expected one, along the rows of `whiten`.
@@ -218,8 +241,9 @@ std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& h, c
 }
 
 std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& h, const FixObservation& z,
-                                  const Matrix3& whiten) {
-  const auto [world, robot] = locate_ends(mixture, h, {mixture.size()}, z.place, kNoParameter, false);
+                                  const FixSource& source, const Matrix3& whiten) {
+  const SensorPose world = locate_sensor(mixture, h, {mixture.size()}, kNoParameter, false);
+  const SensorPose robot = locate_source(mixture, h, z.place, source);
   const Vector3 anchor(mixture.anchor.x(), mixture.anchor.y(), 0.0);
   std::array<Expectation, 3> out = compare_pose(world, robot, z.fix.pose - anchor, whiten);
   for (Expectation& axis : out) axis.second_order = square(axis.per_metre) * robot.rest;

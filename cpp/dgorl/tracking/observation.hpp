@@ -79,7 +79,8 @@ std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& hypo
 
 // Returns the product of `whiten` with x, y and the heading of a fix, without its lasting error.
 std::array<Expectation, 3> expect(const Mixture& mixture, const Hypothesis& hypothesis,
-                                  const FixObservation& observation, const Matrix3& whiten);
+                                  const FixObservation& observation, const FixSource& source,
+                                  const Matrix3& whiten);
 
 // Returns the covariance of the three whitened innovations of a relative pose or a fix.
 Matrix3 innovation_covariance(const Hypothesis& hypothesis, const std::array<Expectation, 3>& axes);

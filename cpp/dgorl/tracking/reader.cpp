@@ -140,7 +140,7 @@ std::vector<double> Reader::inputs(double from, double to) const {
     }
   for (const Fix& fix : component_.fixes)
     if (fix.stamp > from && fix.stamp <= to) {
-      add(fix.member, fix.stamp, fix.has_heading);
+      add(fix.member, fix.stamp, fix.has_heading, fix.mount_sigma);
       add_all(fix.pose, fix.covariance, fix.antenna);
     }
   return out;

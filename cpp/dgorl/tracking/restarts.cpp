@@ -53,9 +53,15 @@ void switch_off(Mixture& mixture, int member) {
     h.gaussian.fade(mixture.state_of(bias), 0.0, h.prior_of(mixture.model->parameters[bias]).variance);
 }
 
-void place_by_fix(Mixture& mixture, int member, bool has_heading, bool is_awaited) {
+void note_source(Mixture& mixture, int member, bool has_heading) {
+  FixSource& source = mixture.members[member].fix_sources[has_heading];
+  source.stamp = mixture.members[member].stamp;
+  source.has_agreed = true;
+}
+
+void note_placement(Mixture& mixture, int member, bool by_operator, bool is_awaited) {
   TrackedMember& placed = mixture.members[member];
-  placed.fix_sources[has_heading].stamp = placed.stamp;
+  placed.placement = {placed.stamp, by_operator};
   if (is_awaited) placed.odometry_record.awaited = count_confirmations(mixture);
 }
 

@@ -12,7 +12,11 @@ void switch_off(Mixture& mixture, int member);
 // Counts the measurements after a time [s] toward the confirmation of the members that have restarted.
 void confirm_restarted(Mixture& mixture, double since);
 
-// Notes that a fix has given a member its pose. If that `is_awaited`, its links must confirm it.
-void place_by_fix(Mixture& mixture, int member, bool has_heading, bool is_awaited);
+// Notes that the world frame rests on a source of a member's fixes.
+void note_source(Mixture& mixture, int member, bool has_heading);
+
+// Notes that a fix or an operator has given a member its pose just now. If that `is_awaited`, its links must
+// confirm it.
+void note_placement(Mixture& mixture, int member, bool by_operator, bool is_awaited);
 
 }  // namespace dgorl

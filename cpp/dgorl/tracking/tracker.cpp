@@ -65,12 +65,13 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       const double until = std::min(end, limits[k]);
       if (member.stamp >= until) continue;
       if (!member.is_beacon) steps[k] = read_step(*component.members[k].segment, member.stamp, until);
-      add_travel(member, steps[k].delta);
       weigh_repeats(mixture, k, steps[k]);
       member.odometry_record.senses_turn = component.members[k].segment->senses_turn(until);
       if (steps[k].sum.is_off) switch_off(mixture, k);
       double& moved_at = member.odometry_record.moved_at;
-      moved_at = is_parked(steps[k].delta, until - member.stamp) ? std::min(moved_at, member.stamp) : until;
+      const bool has_moved = !is_parked(steps[k].delta, until - member.stamp);
+      moved_at = has_moved ? until : std::min(moved_at, member.stamp);
+      if (has_moved) add_travel(member, steps[k].delta);
       member.stamp = until;
       if (is_keyframe(until)) (until < to ? at_keyframe : arrived).push_back(k);
     }
@@ -95,8 +96,8 @@ int find_scale_state(const Mixture& mixture, const Component& component) {
 // What the links of the last seconds can show.
 struct LinkEvidence {
   std::vector<char> is_measured;
-  // Whether a member has fixes, or ranges whose blockage is modeled. Without them, a failure of its odometry
-  // would only stand in for the errors of its links.
+  // Whether a member has precise fixes, or ranges whose blockage is modeled. Without them, a failure of its
+  // odometry would only stand in for the errors of its links.
   std::vector<char> is_ranged;
   bool has_shadowing = false;
 };
@@ -113,7 +114,11 @@ LinkEvidence find_evidence(const Mixture& mixture, const Component& component, d
     out.has_shadowing |= component.sources[number].type == FactorType::kRssi && source.slow > 0.0;
   }
   for (int k = 0; k < mixture.size(); ++k)
-    if (mixture.members[k].is_fixed_since(now - kMeasuredWithin)) out.is_measured[k] = out.is_ranged[k] = 1;
+    for (const FixSource& source : mixture.members[k].fix_sources) {
+      if (source.stamp <= now - kMeasuredWithin || source.is_wrong()) continue;
+      out.is_measured[k] = 1;
+      out.is_ranged[k] |= !source.is_coarse;
+    }
   return out;
 }
 

@@ -84,6 +84,8 @@ struct Fix {
   Matrix3 covariance;  // in the axes of the world
   bool has_heading;
   Vector2 antenna = Vector2::Zero();
+  double mount_sigma =
+      0.0;  // of each coordinate of the antenna [m]; zero if the source is not calibrated online
 };
 
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import Finding, warning
+from dgorl.diagnostics.fix_mounts import check_mounts
 from dgorl.errors import DgorlError
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.verdicts import Source
 from dgorl.evaluation.outages import describe_outages, outages_in
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
 from dgorl.logs.log import Log
@@ -18,7 +20,7 @@ from dgorl.sensing.faults import SensorFault
 
 
 def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool = True) -> Iterator[Finding]:
-    """Warn of silent radios, wrong fixes, and of each robot that has stood while its wheels reported motion."""
+    """Warn of silent radios, wrong fixes and mounts, and of robots that stood while their wheels turned."""
     robots = sorted(set(log.robots) - configuration.tags)
     if not any(isinstance(m, Range | Fix) for m in log.measurements):
         return
@@ -33,10 +35,16 @@ def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool
     accidents: Accidents = {}
     end = 0.0
     outages: dict[SensorFault, float] = {}
+    sources: dict[tuple[str, bool], Source] = {}
     for tick in ticks:
         outages.update(outages_in(tick))
-        if with_stalls and (checkpoint := ticks.checkpoint) is not None:
+        if (checkpoint := ticks.checkpoint) is None:
+            continue
+        accepted = (each for track in checkpoint.tracks for each in track.verdicts.accepted)
+        sources |= {(each.key.robot, each.has_heading): each for each in accepted}
+        if with_stalls:
             accidents, end = checkpoint.accidents_after(accidents), tick.stamp
     yield from (warning(each["sensor"], each["what"], each["advice"]) for each in describe_outages(outages))
+    yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
     yield from (warning("wheels", what, advice) for what, advice in describe_stalls(list_stalls(spans)))

@@ -23,7 +23,7 @@ def check_stray_fixes(log: Log, configuration: Configuration) -> Iterator[Findin
     """Warn of each robot's fixes that it cannot have reached from the two nearest ones in time, which agree."""
     by_robot: dict[str, list[Fix]] = defaultdict(list)
     for m in log.measurements:
-        if isinstance(m, Fix):
+        if isinstance(m, Fix) and not m.by_operator:
             by_robot[m.robot].append(m)
     for robot, fixes in sorted(by_robot.items()):
         if strays := list(_find_strays(fixes, motion_settings(configuration, robot).maximum_speed)):

@@ -74,6 +74,10 @@ class Checkpoint:
     """When each radio last had a range, and which ones have fallen silent."""
     world_moved_by: tuple[str, ...] = ()
     """If this checkpoint has given up the world frame, the robots whose fixes show another one."""
+    world_replaced_at: float = -inf
+    """When any world pose was last given up or replaced, in seconds."""
+    relocated: frozenset[SegmentKey] = frozenset()
+    """The segments whose world pose an operator or a correction has replaced since the previous checkpoint."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -164,5 +168,6 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
-            self._sensors.append(Sensors(self.calibration, *noises, self.tagged_robots, self.accidents, self.learned))
+            findings = self.tagged_robots, self.accidents, self.learned, self.world_replaced_at
+            self._sensors.append(Sensors(self.calibration, *noises, *findings))
         return self._sensors[0]

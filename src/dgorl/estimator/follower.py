@@ -9,7 +9,7 @@ from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import Origin, Proposal, admit, readmit_restarted
-from dgorl.estimator.fixes.merging import merge_by_fixes
+from dgorl.estimator.fixes.placing import Placed, place_by_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
@@ -39,8 +39,8 @@ class Follower:
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
     coasting: Sequence[Track] = ()
-    _fixed: dict[int, Sequence[Track]] = field(default_factory=dict, init=False)
-    """The tracks after the merges that fixes have caused up to each whole second."""
+    _placed: dict[int, Placed] = field(default_factory=dict, init=False)
+    """What the fixes up to each whole second have made of the tracks."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
     """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
 
@@ -48,7 +48,7 @@ class Follower:
         """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
         if self._started is not None and since <= self._started[1]:
             self._started = None
-        self._fixed = {second: tracks for second, tracks in self._fixed.items() if second < since}
+        self._placed = {second: placed for second, placed in self._placed.items() if second < since}
 
     def free(self) -> None:
         """Free the caches, which only speed up further runs."""
@@ -61,8 +61,12 @@ class Follower:
         return _run_each(step.view, self.alone, (), step.now, failures)
 
     def run_coasting(self, step: Step, failures: Failures) -> list[Run]:
-        """Return each coasting track at the time of ``step``."""
-        return _run_each(step.view, self.coasting, (), step.now, failures)
+        """Return each coasting track at the time of ``step``. Call ``run`` first."""
+        return _run_each(step.view, self.placed_at(step.now).coasting, (), step.now, failures)
+
+    def placed_at(self, now: float) -> Placed:
+        """Return what the fixes have done up to the time in seconds of the last ``run``."""
+        return self._placed.get(floor(now)) or Placed(self.tracks, self.coasting)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
@@ -78,40 +82,24 @@ class Follower:
                 with failures.guard(link.robot for link in known):
                     started = self._start(view, links, stamp, now, failures)
                 self._started = inputs, stamp, started
-                self._fixed.clear()
+                self._placed.clear()
             tracks = self._started[2]
             links = [link for link in links if link not in known]
         if view.fixes:
             begin = max((link.stamp_robot for link in known), default=self.stamp)
+            placed = Placed(tracks, self.coasting)
             for second in range(floor(begin) + 1, floor(now) + 1):
-                if second not in self._fixed:
-                    self._fixed[second] = self._merge_fixed(replace(step, now=float(second)), tracks, links, failures)
-                tracks = self._fixed[second]
+                if second not in self._placed:
+                    self._placed[second] = self._place(replace(step, now=float(second)), placed, links, failures)
+                placed = self._placed[second]
+            tracks = placed.tracks
         return _run_each(view, tracks, links, now, failures)
 
-    def _merge_fixed(
-        self, step: Step, tracks: Sequence[Track], links: Sequence[Link], failures: Failures
-    ) -> Sequence[Track]:
-        """Return the tracks after the fixes of the last second have merged components with the world."""
-        now = step.now
-        skipped = {key for track in tracks if track.component.has_world for key in track.members}
-        skipped |= self.robots.excluded
-        current = (
-            key for key, each in step.segments.items() if key not in skipped and each.core.covered_until(now) >= now
-        )
-        keys = [key for key in current if step.view.fixes_on(key, now - 1.0, now)]
-        if not keys:
-            return tracks
-
-        def follow(track: Track) -> Track:
-            if readmit_restarted(step.view, track, now) is not track:
-                raise Undetermined("the track is about to lose a member")
-            return track if track.stamp == now else track.run(step.view, links, now).conclude()
-
-        with failures.guard(keys):
+    def _place(self, step: Step, placed: Placed, links: Sequence[Link], failures: Failures) -> Placed:
+        with failures.guard(key for key in step.segments if key.robot in step.view.fixes):
             step = replace(step, valid_from=self.robots.valid_from)
-            tracks = merge_by_fixes(step, tracks, keys, self.sources.distrusted, follow)
-        return tracks
+            placed = place_by_fixes(step, placed, links, self.robots, self.sources)
+        return placed
 
     def _start(
         self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures

@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.fixes.placing import Placed, select_in_world
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.jumps import add_jumps, add_tag_jumps
+from dgorl.estimator.life_cycle.sources import SourceEvidence
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -26,7 +28,8 @@ class Followed(NamedTuple):
     """The track that continues each of the ``runs``."""
     alone: Sequence[Run]
     """The runs of the single robots that locate tags."""
-    coasting: Sequence[Run] = ()
+    coasting: Sequence[Run]
+    placed: Placed
 
     @property
     def onsets(self) -> dict[SegmentKey, float]:
@@ -39,7 +42,8 @@ def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Follo
     follower = previous.follower(step.view.given)
     runs = follower.run(step, failures)
     alone = follower.run_alone(step, failures)
-    return Followed(runs, [run.conclude() for run in runs], alone, follower.run_coasting(step, failures))
+    coasting = follower.run_coasting(step, failures)
+    return Followed(runs, [run.conclude() for run in runs], alone, coasting, follower.placed_at(step.now))
 
 
 def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:
@@ -47,10 +51,11 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
     # Hypotheses that rest on data from before a fault are dropped.
     oldest = step.now - 2 * CHECKPOINT_INTERVAL
     restarted = {key for key, since in previous.robots.valid_from.items() if since >= oldest}
-    # So are those of a component that has gained or lost the world frame.
+    # So are those of a component that has gained, lost or changed the world frame.
+    relocated = followed.placed.relocated
     if step.view.has_fixes(previous.stamp - CHECKPOINT_INTERVAL, step.now):
-        restarted |= _select_in_world(previous.tracks) ^ _select_in_world(followed.tracks)
-    jumps = add_jumps(previous, followed.runs, step.view.given.status)
+        restarted |= select_in_world(previous.tracks) ^ select_in_world(followed.tracks) | relocated
+    jumps = add_jumps(previous, followed.placed, followed.runs, step.view.given.status)
     tracks = (track.slide_window(step, run.loaded) for run, track in zip(followed.runs, followed.tracks, strict=True))
     concluded = replace(
         previous,
@@ -60,14 +65,13 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         hypothesis_sets=tuple(each for each in previous.hypothesis_sets if restarted.isdisjoint(each.segments)),
         robots=previous.robots.among(step.segments),
         jumps=add_tag_jumps(jumps, [*followed.runs, *followed.alone], step.view.given),
+        sources=previous.sources.after(SourceEvidence.WORLD_MOVED, (key.robot for key in relocated), step.now),
+        relocated=relocated,
+        world_replaced_at=step.now if relocated else previous.world_replaced_at,
         displaced=frozenset(),
         failed=frozenset(),
     )
     return concluded.with_accidents_of(followed.tracks, step.view.horizon(step.now))
-
-
-def _select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
-    return {key for track in tracks if track.component.has_world for key in track.component.segments}
 
 
 def continue_tags(checkpoint: Checkpoint, followed: Followed, view: MeasurementView) -> Checkpoint:

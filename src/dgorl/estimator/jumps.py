@@ -11,18 +11,26 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.fixes.placing import Placed
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.tracking.track import Run, Track
+from dgorl.measurements import WORLD
 
 Pair = tuple[str, str]
 """Two names in sorted order, of robots or of the world frame."""
 
 
-def add_jumps(checkpoint: Checkpoint, runs: Sequence[Run], limits: StatusLimits) -> Mapping[Pair, int]:
-    """Return a checkpoint's counters with the jumps since, which known initial poses and the tracker have caused."""
+def add_jumps(checkpoint: Checkpoint, placed: Placed, runs: Sequence[Run], limits: StatusLimits) -> Mapping[Pair, int]:
+    """Return a checkpoint's counters with the jumps since, which known poses, fixes and the tracker have caused."""
     counts = checkpoint.jumps
     if started := [run.track.component for run in runs if run.track not in checkpoint.tracks]:
         counts = count_jumps(counts, checkpoint.best_components, started, limits)
+    if placed.jumps:
+        least = {
+            pair: checkpoint.jumps.get(pair, _first_count(checkpoint.jumps, pair) - 1) + count
+            for pair, count in placed.jumps.items()
+        }
+        counts = {**counts, **{pair: max(count, counts.get(pair, 0)) for pair, count in least.items()}}
     more = {pair: counts.get(pair, 0) + count for run in runs for pair, count in run.jumps.items()}
     return {**counts, **more} if more else counts
 
@@ -63,9 +71,16 @@ def count_jumps(
         continued = {pair for old in earlier for pair in _continued(old, component, limits)}
         names = sorted({key.robot for key in component.sequences})
         for pair in set(combinations(names, 2)) - counted:
-            result[pair] = counts[pair] + (pair not in continued) if pair in counts else 0
+            result[pair] = counts[pair] + (pair not in continued) if pair in counts else _first_count(counts, pair)
             counted.add(pair)
     return result
+
+
+def _first_count(counts: Mapping[Pair, int], pair: Pair) -> int:
+    """Return the counter of a new pair. That of a world pose continues those which its robot's team pose had before."""
+    if WORLD not in pair:
+        return 0
+    return sum(count for other, count in counts.items() if WORLD not in other and not set(pair).isdisjoint(other))
 
 
 def _without_replaced(components: Sequence[Component]) -> list[Component]:

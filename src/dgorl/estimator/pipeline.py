@@ -67,7 +67,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
         challenged = run_challenges(report_doubts(calibrated, given, step), given, step, failures)
-        settled = settle_disputes(challenged, find_verdicts(followed.runs))
+        settled = settle_disputes(challenged, find_verdicts(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
         merged = search_and_merge(report_members(parted, given), parted.applied_to(view), disowned, failures)

@@ -57,10 +57,14 @@ def _find_pivots(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Compon
 
     Its peers can locate it, but they may be anywhere around it in the world. It must not merge until it drives.
     """
-    alone = (track for track in tracks if len(track.component.segments) == 1 and track.verdicts.accepted)
+    alone = (track for track in tracks if len(track.component.segments) == 1 and _rests_on_fixes(track))
     segments = (step.segments[track.members[0]] for track in alone)
     parked = (each for each in segments if is_stationary(each, step.low, step.now))
     return {each.key: single_component(each, step.low, step.now) for each in parked}
+
+
+def _rests_on_fixes(track: Track) -> bool:
+    return bool(track.verdicts.accepted or track.verdicts.placed)
 
 
 def _has_same_frame(hypothesis_set: HypothesisSet, components: Sequence[Component]) -> bool:

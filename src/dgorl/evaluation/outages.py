@@ -7,7 +7,7 @@ from typing import Any
 
 from dgorl.io.dates import date_suffix
 from dgorl.replay import Tick
-from dgorl.sensing.faults import FIX, MOVED_WORLD, SensorFault
+from dgorl.sensing.faults import DEGRADED, FIX, MOVED_WORLD, SensorFault
 
 Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
@@ -25,7 +25,9 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
         if fault.symptom == MOVED_WORLD:
             when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
-            what = f"the world frame moved to the fixes of {fault.robot} {when}, after they had differed for a minute"
+            what = f"the world frame moved to the fixes of {fault.robot} {when}, after they had differed for too long"
+        elif fault.symptom == DEGRADED:
+            what = f"the fixes of {fault.robot} had a far larger error than they stated {span}, and were trusted less"
         elif fault.sensor == FIX:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:
@@ -37,12 +39,12 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
 def _join_overlaps(outages: Outages) -> Outages:
     """Join the wrong fixes of a robot that overlap in time, because estimates can differ on when they began."""
     joined = {fault: until for fault, until in outages.items() if fault.sensor != FIX or fault.symptom == MOVED_WORLD}
-    latest: dict[str, SensorFault] = {}
+    latest: dict[tuple[str, str], SensorFault] = {}
     for fault in sorted(outages.keys() - joined.keys(), key=lambda fault: (fault.since, fault.robot)):
-        earlier = latest.get(fault.robot)
+        earlier = latest.get((fault.robot, fault.symptom))
         if earlier is not None and fault.since <= joined[earlier]:
             joined[earlier] = max(joined[earlier], outages[fault])
         else:
-            latest[fault.robot] = fault
+            latest[fault.robot, fault.symptom] = fault
             joined[fault] = outages[fault]
     return joined

@@ -8,7 +8,9 @@ from dgorl.io.dates import date_suffix
 
 RADIO = "radio"
 FIX = "fix"
-MOVED_WORLD = "has differed from the world frame for a minute"
+MOVED_WORLD = "has differed from the world frame for too long"
+DEGRADED = "differs from the odometry and ranges by far more than its stated sigma"
+_GNSS_ADVICE = "check that receiver's view of the sky, and that the sigma or covariance of its fixes is not too small"
 SILENT = "has had no ranges, although another radio was within reach"
 SILENT_ADVICE = "check the power, cable and driver of that radio, and whether its antenna is covered"
 
@@ -55,10 +57,15 @@ def silent_radio(name: str, since: float) -> SensorFault:
     return SensorFault(name, RADIO, since, SILENT, "the estimate continues without them", SILENT_ADVICE)
 
 
-def wrong_fixes(robot: str, since: float) -> SensorFault:
+def wrong_fixes(robot: str, since: float, *, is_gnss: bool = False) -> SensorFault:
     """Return the fault of a robot whose fixes the team has contradicted from ``since`` seconds on."""
-    advice = "relocalize that robot, and check its map or the pose of its dock"
+    advice = _GNSS_ADVICE if is_gnss else "relocalize that robot, and check its map or the pose of its dock"
     return SensorFault(robot, FIX, since, "contradicts the team's odometry and ranges", "it is not used", advice)
+
+
+def degraded_fixes(robot: str, since: float) -> SensorFault:
+    """Return the fault of a robot whose positions have had a large error from ``since`` seconds on."""
+    return SensorFault(robot, FIX, since, DEGRADED, "it is trusted less", _GNSS_ADVICE)
 
 
 def moved_world(robot: str, stamp: float) -> SensorFault:

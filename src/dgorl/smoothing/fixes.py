@@ -23,15 +23,22 @@ class AcceptedFixes:
 
     def __init__(self) -> None:
         self._stamps: dict[str, set[float]] = {}
+        self._operated: dict[SegmentKey, float] = {}
+        """For each segment whose world pose an operator has set, the last checkpoint that rests on it."""
 
     def note(self, checkpoint: Checkpoint) -> None:
         """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
         if checkpoint.world_moved_by:
             self._stamps.clear()
+            self._operated.clear()
+        for key in checkpoint.relocated:
+            self._stamps.pop(key.robot, None)
+            self._operated.pop(key, None)
         for robot, since in checkpoint.sources.distrusted.items():
             if since == checkpoint.stamp:
                 self._stamps.pop(robot, None)
         for track in checkpoint.tracks:
+            self._operated |= dict.fromkeys(track.verdicts.by_operator, checkpoint.stamp)
             for source in track.verdicts.accepted:
                 if source.key not in track.unconfirmed:
                     self._stamps.setdefault(source.key.robot, set()).add(source.stamp)
@@ -43,6 +50,8 @@ class AcceptedFixes:
             key = segment.key
             stamps = sorted(self._stamps.get(key.robot, ()))
             fixes = [fix for stamp in stamps for fix in _find_fix(view, key, stamp)]
+            if key in self._operated and (pose := view.operator_pose_on(key, -inf, self._operated[key])):
+                fixes.insert(0, pose)
             if fixes:
                 found[key] = list(_thin(segment, fixes))
         receivers = {fix.robot for own in found.values() for fix in own if fix.theta is None}

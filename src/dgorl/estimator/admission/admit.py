@@ -32,6 +32,7 @@ class Origin(Enum):
     SEARCH = "the search"
     LINKS = "known or measured poses"
     FIXES = "fixes"
+    OPERATOR = "an operator"
     RESTART = "a restart"
     SAVED_STATE = "the saved state"
 
@@ -60,8 +61,10 @@ class Proposal:
     coarse: Sequence[CoarsePose] = ()
     sources: Sequence[tuple[SegmentKey, bool]] = ()
     """The members whose fixes give the world frame, each with whether these have a heading."""
+    placed: Sequence[SegmentKey] = ()
+    """The members whose world poses come from their own fixes just now."""
     is_awaited: bool = False
-    """Whether the ranges must confirm the poses of these members."""
+    """Whether the ranges must confirm these poses."""
     judged_at: float | None = None
     """The measurements up to this time in seconds show which sensors the team has. The default is ``stamp``."""
 
@@ -71,7 +74,9 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
     component = proposal.component
     try:
         if proposal.origin is not Origin.SEARCH:
-            return _start(view, proposal).with_sources(proposal.sources, are_awaited=proposal.is_awaited)
+            track = _start(view, proposal).with_sources(proposal.sources)
+            by_operator = proposal.origin is Origin.OPERATOR
+            return track.with_placements(proposal.placed, by_operator=by_operator, are_awaited=proposal.is_awaited)
         track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)

@@ -14,8 +14,9 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run
+from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.tracking.verdicts import Verdicts
-from dgorl.sensing.faults import SensorFault, moved_world, wrong_fixes
+from dgorl.sensing.faults import SensorFault, degraded_fixes, moved_world, wrong_fixes
 
 
 def find_verdicts(runs: Sequence[Run]) -> Verdicts:
@@ -32,25 +33,29 @@ def find_wrong_fixes(
         is_accepted = any(each.key.robot == robot for each in verdicts.accepted)
         # A dock's wrong heading shows only after its robot has left.
         pause_s = STATISTICS.filter.fix_pause_s
-        recent_s = LIFE_CYCLE.patience_s if now - since <= pause_s else pause_s
+        recent_s = LIFE_CYCLE.left_dock_s if now - since <= pause_s else pause_s
         if not is_accepted and robot in view.fixes and view.fixes[robot].between(now - recent_s, now):
             found[robot] = since
-    wrong = [wrong_fixes(robot, since) for robot, since in sorted(found.items())]
+    without_heading = {each.key.robot for each in verdicts.wrong if not each.has_heading}
+    wrong = [wrong_fixes(robot, since, is_gnss=robot in without_heading) for robot, since in sorted(found.items())]
+    wrong += [
+        degraded_fixes(each.key.robot, each.degraded_since) for each in verdicts.degraded if each.key.robot not in found
+    ]
     return wrong + [moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by]
 
 
-def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
-    """Note whose fixes are wrong, and give up the world poses that have been disputed for too long.
+def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts, patience: float) -> Checkpoint:
+    """Note whose fixes are wrong, and give up the world poses that have been disputed for ``patience`` seconds.
 
     ``verdicts`` are the tracker's, from before any robot was removed. The next fixes give new world poses.
     """
     removed = checkpoint.displaced | checkpoint.robots.valid_from.keys()
     sources = judge_sources(checkpoint.sources, verdicts, removed, checkpoint.stamp)
     checkpoint = replace(checkpoint, sources=sources, world_moved_by=())
-    lasting = [each for each in verdicts.wrong if each.wrong_s >= LIFE_CYCLE.patience_s]
-    if not lasting or not any(each.has_world for each in checkpoint.components):
+    lasting = [each for each in verdicts.objecting if each.wrong_s >= patience]
+    if not any(each.has_world for each in checkpoint.components):
         return checkpoint
-    if verdicts.is_world_disputed:
+    if (lasting and verdicts.is_world_disputed) or _have_docks_misled(checkpoint, verdicts):
         return _release_world(checkpoint, verdicts)
     winning = (each for each in lasting if each.is_alone and sources.state_of(each.key.robot) is SourceState.DISPUTED)
     return remove_robots(checkpoint, {each.key for each in winning}, Evidence.CONTRADICTED)
@@ -71,6 +76,24 @@ def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey]
     return sources
 
 
+def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
+    """Return whether most sources have fallen silent just as the ranges began to contradict their robots' odometry.
+
+    One robot may have had an accident as it left its dock. If most have, the headings of the docks are wrong.
+    """
+    now = checkpoint.stamp
+    pause_s = STATISTICS.filter.fix_pause_s
+    misled = {robot for robot, since in checkpoint.sources.distrusted.items() if now - since <= pause_s}
+    for source in verdicts.accepted:
+        is_silent = TRACKING.fix_outlier_s < now - source.stamp <= LIFE_CYCLE.left_dock_s
+        onsets = (each.start for each in checkpoint.accidents.get(source.key.robot, ()))
+        if source.has_heading and is_silent and any(0.0 <= onset - source.stamp <= pause_s for onset in onsets):
+            misled.add(source.key.robot)
+    sound = {each.key.robot for each in verdicts.accepted} - misled
+    is_current = any(now - each.stamp <= TRACKING.fix_outlier_s for each in verdicts.accepted)
+    return len(misled) > max(len(sound), 1) and not is_current and not verdicts.is_surveyed
+
+
 def _release_world(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
     """Return the checkpoint without the world frame, which its sources have contradicted."""
     now = checkpoint.stamp
@@ -81,5 +104,6 @@ def _release_world(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
         tracks=tuple(filter(None, tracks)),
         coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
         sources=sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in verdicts.accepted), now),
-        world_moved_by=tuple(sorted({each.key.robot for each in verdicts.wrong})),
+        world_replaced_at=now,
+        world_moved_by=tuple(sorted({each.key.robot for each in verdicts.objecting})),
     )

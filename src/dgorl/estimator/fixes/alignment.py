@@ -13,8 +13,10 @@ from dgorl.ellipse import major_sigma
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Component, Step, pose_at, reaches_back_to
 from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.sensors.fix import mount_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
@@ -43,7 +45,7 @@ def find_world_pose(step: Step, component: Component, keys: Sequence[SegmentKey]
     recent = {key: step.view.fixes_on(key, step.now - FIXES.aligned_s, step.now) for key in keys}
     fixes = {key: [fix for fix in own if reaches_back_to(component, key, fix.stamp)] for key, own in recent.items()}
     found = [
-        _propagate_fix(step, component, key, fix)
+        propagate_fix(step, component, key, fix)
         for key in oriented
         for fix in fixes.get(key, ())
         if fix.theta is not None and fix.stamp >= step.now - 1.0
@@ -67,9 +69,17 @@ def body_pose(fix: Fix, heading: float) -> tuple[Array, Array]:
     return se2.compose([fix.x, fix.y, theta], T_antenna_body), move_covariance(tangent, T_antenna_body)
 
 
-def _propagate_fix(step: Step, component: Component, key: SegmentKey, fix: Fix) -> WorldPose:
+def fix_sigma(fix: Fix) -> float:
+    """Return the largest stated standard deviation of a fix's position, in meters."""
+    xx, xy, _, yy, _, _ = fix.full_covariance
+    return float(major_sigma(xx, xy, yy))
+
+
+def propagate_fix(step: Step, component: Component, key: SegmentKey, fix: Fix) -> WorldPose:
+    """Return the world pose that a recent fix with a heading gives to the newest pose of its robot."""
+    stamp = max(fix.stamp, component.sequences[key].first / KEYFRAMES_PER_SECOND)
     pose, tangent = body_pose(fix, 0.0)
-    motion = se2.between(pose_at(component, key, fix.stamp, step.segments), component.sequences[key].poses[-1])
+    motion = se2.between(pose_at(component, key, stamp, step.segments), component.sequences[key].poses[-1])
     noise = np.diag((TRACKING.least_odometry_error * motion) ** 2)
     return WorldPose(key, se2.compose(pose, motion), move_covariance(tangent, motion) + noise, [(key, True)])
 
@@ -87,6 +97,9 @@ def _fit_positions(
     local = se2.between(component.sequences[key].poses[-1], antennas) @ (1, 1j, 0)
     measured = np.array([complex(fix.x, fix.y) for _, fix in rows])
     covariance = _error_covariance([fix for _, fix in rows])
+    mounts = np.array([mount_sigma(fix, step.view.given) for _, fix in rows]) * np.exp(1j * bodies[:, 2])
+    robots = np.array([fix.robot for _, fix in rows])
+    covariance += np.outer(mounts, mounts.conj()).real * (robots[:, None] == robots)
     information = np.linalg.inv(covariance)
     weights = information.sum(axis=0) / information.sum()
     center = weights @ local
@@ -111,8 +124,7 @@ def _fit_positions(
 def _error_covariance(fixes: Sequence[Fix]) -> Array:
     """Return the covariance (n, n) of one coordinate of some fixes."""
     statistics = STATISTICS.filter
-    xx, xy, _, yy, _, _ = np.array([fix.full_covariance for fix in fixes]).T
-    sigmas = major_sigma(xx, xy, yy)
+    sigmas = np.array(list(map(fix_sigma, fixes)))
     stamps = np.array([fix.stamp for fix in fixes])
     robots = np.array([fix.robot for fix in fixes])
     lasting = np.exp(-np.abs(stamps[:, None] - stamps) / statistics.gnss_error_time_s)

@@ -14,7 +14,7 @@ from dgorl.ellipse import major_sigma
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, refuse
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose
+from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose, propagate_fix
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Prior, Step, single_component
@@ -23,6 +23,7 @@ from dgorl.estimator.graph.merging import unite
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
+from dgorl.measurements import Fix
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
 
@@ -60,13 +61,13 @@ def merge_by_fixes(
 
 def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[SegmentKey]) -> Track | Refusal:
     """Return the track in which the fixes of ``keys`` have joined their component to the world, if they are enough."""
-    component = _with_covariance(step, own) if own else _dead_reckon(step, keys[0])
+    component = with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
     if found is None or found.sigma > FIXES.position_sigma_m:
         return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
     if world is None:
         return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
-    known = _with_covariance(step, world)
+    known = with_covariance(step, world)
     sigmas = _measure_sigmas(known)
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
     near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
@@ -80,7 +81,24 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
 
 
-def _with_covariance(step: Step, track: Track) -> Component:
+def join_at_fix(step: Step, own: Track | None, world: Track | None, key: SegmentKey, fix: Fix) -> Track:
+    """Return the track in which one pose has joined a robot and its component to the world, however uncertain it is.
+
+    Raises Undetermined if the tracker cannot start from it.
+    """
+    component = with_covariance(step, own) if own else _dead_reckon(step, key)
+    known = with_covariance(step, world) if world else _EMPTY_WORLD
+    proposal = _propose(step, component, propagate_fix(step, component, key, fix), known, [own, world])
+    if fix.by_operator:  # No further fixes repeat its error, and the ranges only have to confirm relative poses.
+        proposal = replace(proposal, origin=Origin.OPERATOR, optimistic=None, sources=(), is_awaited=world is not None)
+    joined = admit(step.view, proposal)
+    if isinstance(joined, Refusal):
+        raise Undetermined(joined.value)
+    return joined
+
+
+def with_covariance(step: Step, track: Track) -> Component:
+    """Return a track's component with the covariance of its newest poses."""
     size = 3 * len(track.component.segments)
     _, covariance = track.graph_state(step.view)
     return replace(track.component, covariance=covariance[:size, :size])
@@ -127,4 +145,7 @@ def _propose(
     # A team that is the first in the world keeps its relative poses, so there is nothing to confirm.
     is_awaited = bool(known.segments) or len(own.segments) == 1
     tracks = list(filter(None, before))
-    return Proposal(Origin.FIXES, whole, step.now, tracks, of_fixes, sources=found.sources, is_awaited=is_awaited)
+    placed = [key for key, _ in found.sources]
+    return Proposal(
+        Origin.FIXES, whole, step.now, tracks, of_fixes, sources=found.sources, placed=placed, is_awaited=is_awaited
+    )

@@ -21,7 +21,7 @@ from dgorl.estimator.store.selection import pose_order, sample
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, window_start
-from dgorl.measurements import RelativePose
+from dgorl.measurements import WORLD, RelativePose
 from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 
@@ -194,11 +194,13 @@ def find_links(view: MeasurementView, segments: Mapping[SegmentKey, Segment], lo
     """Return the pose constraints between ``low`` and ``limit`` seconds: known initial poses and measured relative
     poses.
 
-    A constraint is left out unless its robots have odometry at its timestamp.
+    A constraint is left out unless its robots have odometry at its timestamp. So are poses in a discarded world frame.
     """
     found = []
     is_recent = view.poses and view.poses[-1].stamp + STORE.start_delay_s >= low
-    for pose in (*(sample(view.poses, pose_order, 1) if is_recent else ()), *view.places):
+    poses = sample(view.poses, pose_order, 1) if is_recent else ()
+    valid = (pose for pose in poses if pose.reference != WORLD or pose.stamp >= view.sensors.world_replaced_at)
+    for pose in (*valid, *view.places):
         placed = view.place(pose) if pose.stamp + STORE.start_delay_s >= low else None
         if placed is None:
             continue

@@ -16,8 +16,8 @@ class LifeCycleTuning:
     """
     longest_mismatch_s: float = 30.0
     """A solution whose innovations have not fitted for this long is replaced by the result of the search."""
-    patience_s: float = 60.0
-    """A source that only odometry contradicts is believed after this time, in which its robot could relocalize."""
+    left_dock_s: float = 60.0
+    """A dock is still named as wrong if its robot has left it this long before the ranges show that."""
 
 
 LIFE_CYCLE = LifeCycleTuning()

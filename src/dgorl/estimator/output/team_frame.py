@@ -31,11 +31,12 @@ from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment, SegmentKey, is_missing, odometry
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND, LATE
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD, Covariance, FramePose
 from dgorl.se2 import Array
 
+_Finish = Callable[[Array, list[Step]], TeamPose | TeamFrameStatus]
 _ORIGIN = np.zeros(3)
 _CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-3
@@ -147,8 +148,17 @@ class TeamFrame:
             return partial(find_site_pose, estimate[WORLD], jumps, limits)
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
+        if is_world and team.verdicts.is_world_disputed:
+            return TeamFrameStatus.FIX_DISPUTED
+        return self._locate_through_peer(view, team, estimate, own, finish)
+
+    def _locate_through_peer(
+        self, view: MeasurementView, team: TeamNow, estimate: Estimate, own: Segment, finish: _Finish
+    ) -> Callable[[], TeamPose | TeamFrameStatus] | TeamFrameStatus:
+        """Return the result of ``locate`` for an ego that needs the reference, or a peer's announced world pose."""
+        now = estimate.stamp
         status = TeamFrameStatus.NO_REFERENCE
-        for name in sorted(self._announced) if is_world else [str(reference)]:
+        for name in sorted(self._announced) if self.is_world(view, now) else [str(self.reference(view))]:
             segment = current_segment(view, name, now)
             # Ranges correct the prediction of missing odometry, so that prediction would not cancel.
             if segment is None or is_missing(segment, now):
@@ -206,7 +216,9 @@ class TeamFrame:
             # The store shifts odometry by the configured lag, whereas a world pose is that of the robot itself.
             stamp = each.stamp + offset + (view.configuration.motion.lag if each.covariance is None else 0.0)
             is_of_frame = (each.covariance is not None) == self.is_world(view, now)
-            if is_of_frame and since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
+            # A peer announces poses in a discarded world until it has received the reason too.
+            is_discarded = each.covariance is not None and stamp <= team.world_replaced_at + LATE
+            if is_of_frame and not is_discarded and since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
                 usable.append((min(max(stamp, since), until), each))
         for stamp, each in usable[-2:]:
             yield _Known(stamp, np.array([each.x, each.y, each.theta]), each.covariance, *core.locate(stamp))
@@ -230,10 +242,10 @@ class TeamFrame:
             if view.configuration.reference is None and (self._is_live or not self.robots):
                 earlier = (name for name in driven if driven[name][0] < driven[reference][0])
                 frames += [name for name in earlier if name in self._announced or not self._is_live]
-        count = sum(runs(name) + relocalizations(name) for name in frames)
-        if self.is_world(view, now):
-            count += 1 + relocalizations(WORLD) + (0 if WORLD in estimate else sum(map(relocalizations, estimate)))
-        return max(count - 1, 0)
+        count = sum(map(runs, frames))
+        if not self.is_world(view, now):
+            return max(count + sum(map(relocalizations, frames)) - 1, 0)
+        return count + relocalizations(WORLD) + (0 if WORLD in estimate else sum(map(relocalizations, estimate)))
 
 
 class _Known(NamedTuple):
@@ -299,9 +311,7 @@ def step_from(seen: PeerEstimate, cancelling: Array) -> Step:
     return Step(seen.pose, tangent).inverted()
 
 
-def _through(
-    finish: Callable[[Array, list[Step]], TeamPose | TeamFrameStatus], carrier: _Carrier, seen: PeerEstimate
-) -> TeamPose | TeamFrameStatus:
+def _through(finish: _Finish, carrier: _Carrier, seen: PeerEstimate) -> TeamPose | TeamFrameStatus:
     """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
     if seen.status not in (Status.TRACKED, Status.POSITION):
         return _LOSSES.get(seen.reason_code, TeamFrameStatus.NOT_LOCATED)

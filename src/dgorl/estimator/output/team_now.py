@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from types import MappingProxyType
 
 import numpy as np
@@ -85,6 +86,8 @@ class TeamNow(Deferring):
     """The radios that are silent at the underlying checkpoint, and the fixes that are wrong now."""
     verdicts: Verdicts = field(default_factory=Verdicts)
     """The tracker's verdicts on the sources of fixes."""
+    world_replaced_at: float = -inf
+    """When any world pose was last given up or replaced, in seconds."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

@@ -117,7 +117,8 @@ class RobotView:
         if state is None or self._own is None:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
-        if fault := self._dispute(self._own) or self._lacking_confirmation(self._own, state.unconfirmed):
+        unconfirmed = state.unconfirmed - self._team.verdicts.by_operator
+        if fault := self._dispute(self._own) or self._lacking_confirmation(self._own, unconfirmed):
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)
 
@@ -428,7 +429,7 @@ class RobotView:
         verdicts = self._team.verdicts
         if not verdicts.disputes(own.key):
             return None
-        robot = verdicts.wrong[0].key.robot if verdicts.is_world_disputed else self._robot
+        robot = verdicts.objecting[0].key.robot if verdicts.is_world_disputed else self._robot
         return because(ReasonCode.FIX_DISPUTED, robot=robot)
 
     def _coasting_with(self, key: SegmentKey) -> TeamState | None:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
 from itertools import product
-from math import exp, sqrt
+from math import exp, inf, sqrt
 from typing import NamedTuple
 
 import numpy as np
@@ -294,6 +294,8 @@ class Sensors:
     accidents: Accidents = field(default_factory=dict)
     learned: Mapping[str, Learned] = field(default_factory=dict)
     """Each robot's calibration when it was last proven, with which it starts after a merge."""
+    world_replaced_at: float = -inf
+    """Known world poses from before this time in seconds belong to a discarded world frame."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 

@@ -181,6 +181,8 @@ class SensorPriors:
     rssi_link_offset_db: float = 1.5  # chosen
     """The offset of each radio, and the rest of a pair's. The tracker counts the latter as shadowing."""
     bearing_offset_rad: float = 0.1  # chosen
+    fix_mount_m: float = 0.3  # chosen
+    """Each coordinate of the point that a source of fixes measures, unless it is supplied."""
 
 
 @dataclass(frozen=True)
@@ -288,7 +290,7 @@ class FilterStatistics:
 
     map_error_travel_m: float = 5.0  # chosen
     """The error of a fix with a heading comes from a map or a dock. It changes while its robot travels this far."""
-    gnss_error_time_s: float = 40.0  # chosen
+    gnss_error_time_s: float = 40.0  # measured
     """The error of a fix without a heading changes in this time, as that of GNSS does."""
     gnss_shared_share: float = 0.5  # chosen
     """All receivers on a site have this share of their variance in common."""
@@ -298,6 +300,20 @@ class FilterStatistics:
     """A wrong fix is so many σ off, and by one of these amounts. Smaller errors may come from timestamps or mounts."""
     fix_pause_s: float = 10.0  # chosen
     """After this time without a fix, a source is silent, and its next fix is judged without regard to the last."""
+    fix_yaw_rad: float = 0.05  # chosen
+    fix_delay_s: float = 0.15  # chosen
+    """The prior σ of the rotation of a source's frame, and of the age of its fixes at their timestamps."""
+    gnss_freedom: float = 1.0  # fitted
+    """The lasting error of a position has Student's distribution with these degrees of freedom."""
+    large_error_sigmas: float = 12.0  # measured
+    """After an outage, that error has so many times its stated σ. In the NCLT recordings, it is about 40 m."""
+    large_error_time_s: float = 40.0  # fitted
+    """Its variance returns to the usual one within this time, unless the error stays large."""
+    usual_error_sigmas: float = 3.0  # chosen
+    disagreement_time_s: float = 120.0  # chosen
+    """A larger error may be the odometry's. In this time, the world position gains the square of it as variance."""
+    longest_error_s: float = 240.0  # measured
+    """A source is wrong if its error stays large for longer. The longest in the NCLT recordings lasts 218 s."""
 
     tag_velocity_time_s: float = 10.0  # chosen
     """The correlation time of a tag's velocity."""

@@ -14,7 +14,10 @@ _STAMP = attrgetter("stamp")
 
 
 class Fixes:
-    """Keeps the first fix with a heading and the first without one in each second. More would repeat the same error."""
+    """Keeps the first fix with a heading and the first without one in each second. More would repeat the same error.
+
+    An operator's poses are all kept.
+    """
 
     def __init__(self) -> None:
         self._kept: list[Fix] = []
@@ -45,10 +48,13 @@ class Fixes:
         self._kept = self.between(low, high)
 
     def _find_rival(self, fix: Fix) -> Fix | None:
+        if fix.by_operator:
+            return fix if fix in self.between(fix.stamp, fix.stamp) else None
         end = second(fix.stamp)
-        alike = (each for each in self.between(end - 1, end) if (each.theta is None) == (fix.theta is None))
+        measured = (each for each in self.between(end - 1, end) if not each.by_operator)
+        alike = (each for each in measured if (each.theta is None) == (fix.theta is None))
         return next((each for each in alike if each.stamp > end - 1), None)
 
 
-def _order(fix: Fix) -> tuple[float, bool]:
-    return fix.stamp, fix.theta is not None
+def _order(fix: Fix) -> tuple[object, ...]:
+    return fix.stamp, fix.theta is not None, fix.order

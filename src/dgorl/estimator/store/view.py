@@ -163,16 +163,28 @@ class MeasurementView:
         return any(fixes.between(low, high) for fixes in self.fixes.values())
 
     def fixes_on(self, key: SegmentKey, low: float, high: float) -> list[Fix]:
-        """Return the fixes on a segment from ``low`` to ``high`` seconds. An initial pose moves to its start."""
+        """Return a segment's measured fixes from ``low`` to ``high`` seconds. An initial pose moves to its start."""
+        return self._select_fixes(key, low, high, by_operator=False)
+
+    def operator_pose_on(self, key: SegmentKey, low: float, high: float) -> Fix | None:
+        """Return the last pose that an operator has set on a segment after ``low`` and up to ``high`` seconds."""
+        poses = self._select_fixes(key, low, high, by_operator=True)
+        return poses[-1] if poses and (poses[-1].stamp > low or low == key.begin) else None
+
+    def _select_fixes(self, key: SegmentKey, low: float, high: float, *, by_operator: bool) -> list[Fix]:
         if (fixes := self.fixes.get(key.robot)) is None:
             return []
+
+        def between(first: float, last: float) -> list[Fix]:
+            return [fix for fix in fixes.between(first, last) if fix.by_operator == by_operator]
+
         core = self.core_of(key)
-        covered = fixes.between(max(low, key.begin), core.covered_until(high))
+        covered = between(max(low, key.begin), core.covered_until(high))
         if covered or not low <= key.begin < high:
             return [fix for fix in covered if not core.is_off(fix.stamp)]
         ends = [each.end for each in self.trajectories[key.robot].segments if each.key.begin < key.begin]
         since = max([key.begin - STORE.start_delay_s, *ends])
-        return [replace(fix, stamp=key.begin) for fix in fixes.between(nextafter(since, inf), key.begin)[-1:]]
+        return [replace(fix, stamp=key.begin) for fix in between(nextafter(since, inf), key.begin)[-1:]]
 
     def next_odometry(self, after: float) -> float:
         """Return the first time from ``after`` seconds on at which a robot has new odometry, or infinity.

@@ -238,6 +238,7 @@ def build_model(
         wrong_scale=0.0 if has_scale else statistics.wrong_scale_probability,
         tag_offset=team.tag_offset_variance() if configuration.calibration else 0.0,
         antenna_offset=_antenna_offset_sigma(configuration, statistics) ** 2,
+        routine_step=limits.accuracy,
     )
     offsets = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS]
     roles = []

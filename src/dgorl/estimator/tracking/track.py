@@ -17,6 +17,7 @@ from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.sensors.accidents import Accident, Accidents
+from dgorl.estimator.sensors.fix import mount_sigma
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
@@ -113,10 +114,11 @@ class Track:
     def _add_fixes(self, loaded: _core.Component, view: MeasurementView, now: float) -> _core.Component:
         for k, key in enumerate(self.component.segments):
             for fix in view.fixes_on(key, self.stamp, now):
-                loaded.add_fix(k, fix.stamp, (fix.x, fix.y), fix.theta, fix.full_covariance, fix.antenna)
+                sigma = mount_sigma(fix, view.given)
+                loaded.add_fix(k, fix.stamp, (fix.x, fix.y), fix.theta, fix.full_covariance, fix.antenna, sigma)
         return loaded
 
-    @property
+    @cached
     def verdicts(self) -> Verdicts:
         """The verdicts on the sources of its fixes."""
         return read_verdicts(self.core.start(), self.members, self.stamp, is_surveyed=self.model.is_surveyed)
@@ -178,14 +180,18 @@ class Track:
         paths = {key: path for key, path in part.paths.items() if key in members}
         return replace(part, core=core, paths=paths, priors=priors, snapshots=snapshots, origins=())
 
-    def with_sources(self, sources: Iterable[tuple[SegmentKey, bool]], *, are_awaited: bool) -> Track:
-        """Return the track whose world frame rests on some members' fixes, which have a heading or not.
-
-        If they ``are_awaited``, the ranges must confirm their poses.
-        """
+    def with_sources(self, sources: Iterable[tuple[SegmentKey, bool]]) -> Track:
+        """Return the track whose world frame rests on some members' fixes, which have a heading or not."""
         core = self.core
         for key, has_heading in sources:
-            core = core.start().place_by_fix(self.members.index(key), has_heading, are_awaited)
+            core = core.start().with_source(self.members.index(key), has_heading)
+        return replace(self, core=core)
+
+    def with_placements(self, keys: Iterable[SegmentKey], *, by_operator: bool, are_awaited: bool) -> Track:
+        """Return the track in which fixes have just placed some members. If they ``are_awaited``, ranges must agree."""
+        core = self.core
+        for key in keys:
+            core = core.start().with_placement(self.members.index(key), by_operator, are_awaited)
         return replace(self, core=core)
 
     def without_world(self) -> Track | None:
@@ -196,6 +202,12 @@ class Track:
     def unconfirmed(self) -> set[SegmentKey]:
         """The robots that are switched off, or whose pose no ranges have confirmed since their restart or first fix."""
         return {self.members[k] for k in self.core.start().unconfirmed()}
+
+    @property
+    def suspects(self) -> set[SegmentKey]:
+        """The robots that are set aside as faulty."""
+        onsets = zip(self.component.segments, self.core.start().aside_since(), strict=True)
+        return {key for key, onset in onsets if onset < inf}
 
     def coast(self) -> Track:
         """Return the track that continues from here by odometry alone."""

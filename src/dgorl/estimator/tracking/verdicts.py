@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from math import inf
+from types import MappingProxyType
 from typing import NamedTuple
 
 from dgorl import _core
@@ -22,6 +24,12 @@ class Source(NamedTuple):
     """Since when the tracker has rejected the fixes, or infinity."""
     linked_at: float
     """When the robot last had a measurement with another member."""
+    has_agreed: bool = True
+    """Whether any of its fixes has been accepted in this world frame."""
+    degraded_since: float = inf
+    """Since when its lasting error has been far larger than stated, or infinity."""
+    mount: tuple[tuple[float, float], ...] = ()
+    """The mean and the variance of x, y and yaw of its frame beyond the stated one, and of its delay."""
 
     @property
     def wrong_s(self) -> float:
@@ -34,6 +42,13 @@ class Source(NamedTuple):
         return self.stamp - self.linked_at > STATISTICS.filter.fix_pause_s
 
 
+class Placement(NamedTuple):
+    """A robot's world pose has come from its own fix or ``by_operator``. The robot ``has_moved`` since, or not."""
+
+    by_operator: bool
+    has_moved: bool
+
+
 class Verdicts(NamedTuple):
     """The sources of one track whose last fix was ``accepted``, however long ago, and those that are ``wrong`` now."""
 
@@ -41,11 +56,24 @@ class Verdicts(NamedTuple):
     wrong: Sequence[Source] = ()
     is_surveyed: bool = False
     """Whether surveyed beacons hold the world frame."""
+    degraded: Sequence[Source] = ()
+    """The current sources whose positions are used, but with a far larger error than they state."""
+    placed: Mapping[SegmentKey, Placement] = MappingProxyType({})
+
+    @property
+    def by_operator(self) -> set[SegmentKey]:
+        """The members whose world pose an operator has set."""
+        return {key for key, each in self.placed.items() if each.by_operator}
+
+    @property
+    def objecting(self) -> list[Source]:
+        """The wrong sources that can dispute a world pose. One that has never agreed with an operator cannot."""
+        return [each for each in self.wrong if each.has_agreed or not self.by_operator]
 
     @property
     def is_world_disputed(self) -> bool:
         """Whether most sources contradict the world frame. Nothing then shows whether they were wrong, or are now."""
-        return len(self.wrong) > len(self.accepted) and not self.is_surveyed
+        return len(self.objecting) > len(self.accepted) and not self.is_surveyed
 
     def disputes(self, key: SegmentKey) -> bool:
         """Return whether the world pose of a member is in doubt."""
@@ -54,12 +82,15 @@ class Verdicts(NamedTuple):
     @property
     def unsupported(self) -> frozenset[SegmentKey]:
         """The members whose fixes contradict their odometry, while no peer measures them."""
-        return frozenset(each.key for each in self.wrong if each.is_alone)
+        return frozenset(each.key for each in self.objecting if each.is_alone)
 
 
 def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> Verdicts:
     """Return the verdicts of a tracker's run at ``now`` seconds."""
     sources = [Source(members[row[0]], *row[1:]) for row in core.fix_sources()]
-    current = (each for each in sources if now - each.stamp <= STATISTICS.filter.fix_pause_s)
+    current = [each for each in sources if now - each.stamp <= STATISTICS.filter.fix_pause_s]
+    accepted = [each for each in sources if each.wrong_s < 0.0 and each.degraded_since == inf]
     wrong = [each for each in current if each.wrong_s >= TRACKING.fix_outlier_s]
-    return Verdicts([each for each in sources if each.wrong_s < 0.0], wrong, is_surveyed)
+    degraded = [each for each in current if each.degraded_since < inf and each not in wrong]
+    placed = {members[row[0]]: Placement(*row[1:]) for row in core.placements()}
+    return Verdicts(accepted, wrong, is_surveyed, degraded, placed)

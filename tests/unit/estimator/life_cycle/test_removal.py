@@ -11,6 +11,7 @@ from dgorl import Configuration
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence import tracked
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
+from dgorl.estimator.fixes.placing import Placed
 from dgorl.estimator.following import Followed, conclude_tracking
 from dgorl.estimator.graph.component import PoseSequence, Step
 from dgorl.estimator.life_cycle.robots import Evidence, Record, Robots, State
@@ -91,7 +92,7 @@ def test_members_of_a_track_are_on_trial_unless_their_poses_were_given():
 
 def test_a_robot_that_a_fix_has_placed_is_unconfirmed():
     checkpoint, _, (_, r2, _) = tracked_team()
-    track = checkpoint.tracks[0].with_sources([(r2, True)], are_awaited=True)
+    track = checkpoint.tracks[0].with_sources([(r2, True)]).with_placements([r2], by_operator=False, are_awaited=True)
     assert states(report_members(replace(checkpoint, tracks=(track,)), set())) == ["PROVEN", "UNCONFIRMED", "PROVEN"]
 
 
@@ -158,7 +159,7 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
     robots = Robots({faulty: Record(State.EXCLUDED, 40.0)})
     step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, healthy)), 50.0)
     before = Checkpoint(45.0, hypothesis_sets=sets, robots=robots)
-    assert conclude_tracking(before, Followed([], [], []), None, step).hypothesis_sets == sets[1:]
+    assert conclude_tracking(before, Followed([], [], [], [], Placed(())), None, step).hypothesis_sets == sets[1:]
 
 
 @pytest.mark.parametrize("cause", [None, "accident", "fault"])
@@ -202,7 +203,7 @@ def test_only_the_relative_motion_of_the_last_interval_tests_a_pose():
 
 def test_a_saved_state_has_the_jumps_the_sources_and_the_calibration_of_absent_robots():
     checkpoint, view, (_, r2, r3) = tracked_team()
-    track = checkpoint.tracks[0].without([r3]).with_sources([(r2, True)], are_awaited=False)
+    track = checkpoint.tracks[0].without([r3]).with_sources([(r2, True)])
     state = save_state(replace(checkpoint, tracks=(track,), jumps={("r1", "r2"): 4}), view, 0.0, has_fixes=True)
     assert state.jumps == (("r1", "r2", 4),)
     assert [each.sources for each in state.members] == [(), (True,)]

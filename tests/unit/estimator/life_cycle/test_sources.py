@@ -68,7 +68,7 @@ def test_the_world_follows_most_sources_after_a_minute(wrong_s, moves):
     checkpoint, _, (r1, r2, r3) = tracked_team()
     coasting = (checkpoint.tracks[0].coast(),)
     before = replace(checkpoint, coasting=coasting, sources=in_state(SourceState.DISTRUSTED), world_moved_by=("r3",))
-    after = settle_disputes(before, Verdicts([source(r3)], [source(r1, wrong_s), source(r2, 3.0)]))
+    after = settle_disputes(before, Verdicts([source(r3)], [source(r1, wrong_s), source(r2, 3.0)]), 60.0)
     assert [track.component.has_world for track in (*after.tracks, *after.coasting)] == [not moves] * 2
     assert after.tracked >= {r1, r2, r3}
     assert after.world_moved_by == (("r1", "r2") if moves else ())
@@ -78,7 +78,7 @@ def test_the_world_follows_most_sources_after_a_minute(wrong_s, moves):
 def test_a_world_that_is_gone_does_not_move():
     checkpoint, _, (r1, *_) = tracked_team()
     before = replace(checkpoint, tracks=(checkpoint.tracks[0].without_world(),))
-    assert settle_disputes(before, Verdicts([], [source(r1, 70.0)])).world_moved_by == ()
+    assert settle_disputes(before, Verdicts([], [source(r1, 70.0)]), 60.0).world_moved_by == ()
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_a_world_that_is_gone_does_not_move():
 def test_fixes_outlast_only_the_odometry_of_a_lone_robot_unless_they_are_distrusted(state, is_alone, is_removed):
     checkpoint, _, (r1, r2, _) = tracked_team()
     after = settle_disputes(
-        replace(checkpoint, sources=in_state(state)), Verdicts([source(r2)], [source(r1, 60.0, is_alone)])
+        replace(checkpoint, sources=in_state(state)), Verdicts([source(r2)], [source(r1, 60.0, is_alone)]), 60.0
     )
     assert after.displaced == ({r1} if is_removed else set())
     assert (r1 not in after.tracked) == is_removed
@@ -107,5 +107,5 @@ def test_distrusted_fixes_are_named_while_they_arrive(since, fix_age_s, is_accep
 
 def test_the_fixes_of_a_robot_that_a_challenge_has_displaced_are_distrusted():
     checkpoint, _, (r1, r2, _) = tracked_team()
-    after = settle_disputes(replace(checkpoint, displaced=frozenset([r1])), Verdicts([source(r1), source(r2)]))
+    after = settle_disputes(replace(checkpoint, displaced=frozenset([r1])), Verdicts([source(r1), source(r2)]), 60.0)
     assert after.sources.distrusted == {"r1": checkpoint.stamp}

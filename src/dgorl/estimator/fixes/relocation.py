@@ -1,0 +1,111 @@
+"""Replaces the world pose of a robot at once, for an operator's pose or a correction before the robot has moved."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence, Set
+from math import hypot
+from typing import NamedTuple
+
+from dgorl import se2
+from dgorl.estimator.fixes.alignment import fix_sigma
+from dgorl.estimator.fixes.merging import join_at_fix, with_covariance
+from dgorl.estimator.fixes.tuning import FIXES
+from dgorl.estimator.formation.contacts import recent_contacts
+from dgorl.estimator.graph.component import Step
+from dgorl.estimator.life_cycle.sources import Sources
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.standstill import is_stationary
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.track import Track
+from dgorl.measurements import Fix
+
+Follow = Callable[[Track], Track]
+"""Brings a track to the time of the step."""
+
+
+class Relocation(NamedTuple):
+    """The ``tracks`` and the ``coasting`` ones after a relocation, and the segments that it has ``moved``."""
+
+    tracks: Sequence[Track]
+    coasting: Sequence[Track]
+    moved: Set[SegmentKey]
+
+
+def find_correction(
+    step: Step, tracks: Sequence[Track], key: SegmentKey, sources: Sources, follow: Follow
+) -> Fix | None:
+    """Return the fix of the last second with which a source takes back the pose that it gave to a parked robot.
+
+    No travel has confirmed that pose, which may be a localizer's default. The ranges may already have refuted it.
+    """
+    own = next((track for track in tracks if key in track.paths), None)
+    if not (_rests_on_source(own, key) if own else key.robot in sources.distrusted):
+        return None
+    since = step.view.horizon(step.now)
+    poses = [fix for fix in step.view.fixes_on(key, since, step.now) if fix.theta is not None]
+    if len(poses) < 2 or poses[-1].stamp <= step.now - 1.0 or not _has_stepped(*poses[-2:]):
+        return None
+    is_parked = _rests_on_source(follow(own), key) if own else is_stationary(step.segments[key], since, step.now)
+    return poses[-1] if is_parked else None
+
+
+def relocate(
+    step: Step, before: Relocation, key: SegmentKey, fix: Fix, proven: Set[SegmentKey], follow: Follow
+) -> Relocation:
+    """Give a robot the world pose of a fix. Its component moves with it, unless its pose in there is in doubt.
+
+    ``proven`` holds the robots whose relative poses the ranges have proven. Raises Undetermined if the tracker fails.
+    """
+    own = next((track for track in before.tracks if key in track.paths), None)
+    world = next((track for track in before.tracks if track.component.has_world), None)
+    others = [track for track in before.tracks if track not in (own, world)]
+    moving = own and follow(own)
+    staying = None if world is None or world is own else follow(world)
+    if moving is not None and _moves_alone(step, moving, key, proven):
+        rest = moving.without([key], keeps_calibration=True)
+        moving = None
+        if world is own:
+            staying = rest
+        elif rest is not None:
+            others.append(rest)
+    replaces_world = moving is not None and world is own
+    if moving is not None and replaces_world:
+        moving = moving.without_world()
+    joined = join_at_fix(step, moving, staying, key, fix)
+    moved = set(moving.component.segments) if moving else {key}
+    coasting = (each.without_world() if replaces_world else each.without(moved) for each in before.coasting)
+    return Relocation([*others, joined], list(filter(None, coasting)), {*before.moved, *moved})
+
+
+def _rests_on_source(track: Track, key: SegmentKey) -> bool:
+    placement = track.verdicts.placed.get(key)
+    return placement is not None and not placement.by_operator and not placement.has_moved
+
+
+def _has_stepped(before: Fix, after: Fix) -> bool:
+    """Return whether two poses differ by more than their noise, and by enough to make one of them wrong."""
+    assert before.theta is not None
+    assert after.theta is not None
+    statistics = STATISTICS.filter
+    least_m = max(statistics.wrong_fix_m, FIXES.correction_sigmas * fix_sigma(after))
+    least_rad = max(statistics.wrong_fix_rad, FIXES.correction_sigmas * after.full_covariance[-1] ** 0.5)
+    has_turned = abs(se2.wrap(after.theta - before.theta)) > least_rad
+    return bool(has_turned) or hypot(after.x - before.x, after.y - before.y) > least_m
+
+
+def _moves_alone(step: Step, track: Track, key: SegmentKey, proven: Set[SegmentKey]) -> bool:
+    """Return whether a robot's new world pose says nothing about those of the other members of its track."""
+    keys = track.component.segments
+    if len(keys) == 1:
+        return False
+    if key in track.unconfirmed or key in track.suspects or any(role.is_surveyed for role in track.model.roles):
+        return True
+    covariance = with_covariance(step, track.without_world() or track).covariance
+    assert covariance is not None
+    if covariance.diagonal()[3 * keys.index(key) + 2] > FIXES.heading_sigma_rad**2:
+        return True
+    verdicts = track.verdicts
+    if not {*verdicts.placed, *(each.key for each in verdicts.accepted)} - {key}:
+        return False
+    rests_on_fix = key in verdicts.placed and not verdicts.placed[key].has_moved and key not in proven
+    return rests_on_fix or not any(key in pair for pair in recent_contacts(step.view, step.now))
