@@ -319,6 +319,7 @@ FIX_SIGMA = (0.1, 0.05)
 """The standard deviations of a fix that states none, in meters and radians."""
 
 
+@restorable
 @dataclass(frozen=True, slots=True)
 class Fix:
     """The position (``x``, ``y``) of ``robot`` in the world frame in meters, as from a map, a dock or GNSS.

@@ -32,7 +32,7 @@ from dgorl.measurements import (
     valid_name,
 )
 from dgorl.runtime.resources import before_termination
-from dgorl.sensing.kinds import is_position, robots_of
+from dgorl.sensing.kinds import is_operator_pose, is_position, robots_of
 from dgorl.sensing.radio import antennas_of
 
 WRITE_PERIOD_S = 1.0
@@ -57,6 +57,7 @@ class Recording:
         """For each reason for leaving measurements out, whether ``save`` has warned of it."""
         self._is_empty, self._has_positions = True, False
         self._has_fixes = False
+        self._has_operator_poses = False
         self._writing = Lock()
         self._folder = FolderAppender(path, self._team())
 
@@ -101,6 +102,7 @@ class Recording:
         self._names.update(names)
         self._has_positions |= is_position(m)
         self._has_fixes |= isinstance(m, Fix)
+        self._has_operator_poses |= is_operator_pose(m)
         if is_start and isinstance(m, RelativePose) and (first := self._starts.setdefault(m.robot, m)) != m:
             self._starts[m.robot] = m if m.stamp < first.stamp else first
             self._is_reported.setdefault(f"a log holds only the first known pose of {m.robot}", False)
@@ -133,6 +135,7 @@ class Recording:
             {name: value for name, value in supplied_settings(self._configuration).items() if name in SECTIONS},
             has_positions=self._has_positions,
             has_fixes=self._has_fixes,
+            has_operator_poses=self._has_operator_poses,
         )
 
 

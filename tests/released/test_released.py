@@ -166,6 +166,16 @@ def test_pickles_load_with_all_their_values_and_all_present_fields(path: Path) -
         assert len(list(loaded["ClosedLoop"].run(lambda _: (0.0, 0.0), 0.5))) == 0.5 * loaded["ClosedLoop"].rate
 
 
+def test_the_pickles_of_0_8_get_the_defaults_of_later_fields() -> None:
+    stored = json.loads((Path(__file__).parent / "d66af07/pickles.json").read_text())
+    fix, configuration = (
+        pickle.loads(zlib.decompress(base64.b64decode(stored[name]["pickle"]))) for name in ("Fix", "Configuration")
+    )
+    assert fix.by_operator is False
+    assert configuration.fix_patience == dgorl.Configuration().fix_patience
+    assert "fix_patience" not in supplied_settings(configuration)
+
+
 def test_every_public_class_fills_in_the_fields_that_a_pickle_lacks() -> None:
     """Without help, a pickle gets only those defaults that are attributes of its class."""
     for kind in {type(each) for each in instances() if is_dataclass(each)}:

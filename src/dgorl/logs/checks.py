@@ -44,7 +44,7 @@ def with_checked_sensors(
         faults += stuck_flags
     if Fix in present and (in_degrees := find_fixes_in_degrees(kept)):
         count = len(kept)
-        kept = [m for m in kept if not (isinstance(m, Fix) and m.robot in in_degrees)]
+        kept = [m for m in kept if not (isinstance(m, Fix) and m.robot in in_degrees and not m.by_operator)]
         skipped["fix in degrees instead of meters"] += count - len(kept)
         faults += in_degrees.values()
     settings, action = dict(log.configuration), "only the side, left or right, is used"

@@ -27,6 +27,7 @@ from dgorl.sensing.fixes import (
     has_heading,
     invalid_fix,
     is_drifting_frame,
+    operator_covariance,
     project_gnss,
     round_variances,
     variances_of,
@@ -72,13 +73,16 @@ def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -
         _cells(table, "antenna_x", "antenna_y"),
     )
     is_identity = _find_identities(table)
+    by_operator = _find_operator_poses(table)
     for index, cells in enumerate(zip(*columns, strict=True)):
         head, meters, degrees, theta, sigmas, entries, exported, offset = cells
         row = table.row(index)
         is_gnss = "latitude" in table and meters == (None, None)
         position = degrees if is_gnss else meters
         sigma, heading_sigma = sigmas
-        if not is_gnss and not heading_sigma and entries[-1] is None:
+        if by_operator[index]:
+            exported = exported and operator_covariance(exported)
+        elif not is_gnss and not heading_sigma and entries[-1] is None:
             xx, *_, tt = exported or (0.0, 0.0)
             theta = theta if has_heading(xx, tt, is_identity=is_identity[index]) else None
         if theta is None and not heading_sigma:
@@ -92,10 +96,12 @@ def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -
             covariance = _covariance(exported, with_heading=theta is not None)
             variances = round_variances(variances_of(covariance))
         if reason := invalid_fix(position, (sigma, heading_sigma, *variances), is_gnss=is_gnss):
+            if by_operator[index]:
+                raise row.error(f"an operator's pose cannot be a {reason}; correct or remove this row")
             report.leave_out(reason, row.path, row.line)
             continue
         antenna = tuple(value or 0.0 for value in offset)
-        fix = row.make(Fix, *head, *position, theta, sigma, heading_sigma, covariance, antenna)
+        fix = row.make(Fix, *head, *position, theta, sigma, heading_sigma, covariance, antenna, by_operator[index])
         if fix.robot in configuration.tags:
             report.leave_out("fix of a tag (only a robot with odometry can use fixes)", row.path, row.line)
             continue
@@ -131,6 +137,17 @@ def _find_identities(table: Table) -> list[bool]:
     if "theta" in table or "qz" not in table:
         return [False] * len(table)
     return [not any(vector) for vector in _cells(table, "qx", "qy", "qz")]
+
+
+def _find_operator_poses(table: Table) -> list[bool]:
+    """Return for each row whether an operator has set its pose. Raises LogError if a cell is no flag."""
+    if "by_operator" not in table:
+        return [False] * len(table)
+    flags = table.texts["by_operator"].changed(str.lower)
+    for flag, index in flags.first_rows().items():
+        if flag not in layouts.FLAGS:
+            raise table.row(index).error(f"`by_operator` must be 1, 0, true, false or empty, got {quoted(flag)}")
+    return [layouts.FLAGS[flag] for flag in flags.array()]
 
 
 def _cells(table: Table, *names: str) -> Iterator[tuple[Any, ...]]:

@@ -69,6 +69,8 @@ DX, DY = (Column(f"d{axis}", f"delta_{axis} Δ{axis}", units=LENGTH) for axis in
 DTHETA = Column("dtheta", "dθ Δθ delta_theta dyaw delta_yaw dth dheading delta_heading", units=ANGLE)
 COVARIANCE = tuple(Column(f"c{axes}", f"cov_{axes}") for axes in ("xx", "xy", "xt", "yy", "yt", "tt"))
 GYRO_AIDED = Column("gyro_aided", type="text")
+FLAGS = dict.fromkeys(("1", "1.0", "true", "yes"), True) | dict.fromkeys(("", "0", "0.0", "false", "no"), False)
+"""The meaning of each lowercase text in a column of flags."""
 
 RANGE = Column("range", "distance dist ranges measured_range measured_distance uwb_range uwb d r value", units=LENGTH)
 RSSI = Column("rssi", "rss signal_strength signal_level signal rx_power rx_level power dbm level value", units=POWER)
@@ -126,6 +128,7 @@ _OF_FIX = (
     _sigma("position", LENGTH),
     Column("heading_sigma", "sigma_heading theta_sigma sigma_theta yaw_sigma sigma_yaw heading_std", units=ANGLE),
     *(Column(f"antenna_{axis}", units=LENGTH) for axis in "xy"),
+    Column("by_operator", type="text"),
 )
 # A receiver's `heading` is clockwise from north, so that name is no alias beside latitude and longitude.
 _OF_GNSS = (Column("theta", "θ", units=ANGLE), Column("status", "*status.status"))

@@ -34,8 +34,6 @@ from dgorl.sensing.steps import MAX_TWIST_HOLD_S, Sample, Source, convert_record
 
 _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""
-_TRUE = frozenset({"1", "1.0", "true", "yes"})
-_FALSE = frozenset({"", "0", "0.0", "false", "no"})
 
 
 def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> Table:
@@ -240,7 +238,7 @@ def _with_gyro_flags(steps: Sequence[Movement], table: Table) -> list[Movement]:
         rows = np.searchsorted(table.numbers["t"], [step.end for step in steps])
     flags = table.texts["gyro_aided"].take(rows).changed(str.lower)
     for flag, index in flags.first_rows().items():
-        if flag not in _TRUE and flag not in _FALSE:
+        if flag not in layouts.FLAGS:
             raise table.row(rows[index]).error("`gyro_aided` must be 1, 0, true, false or empty")
     pairs = zip(steps, flags.array(), strict=True)
-    return [replace(step, gyro_aided=True) if flag in _TRUE else step for step, flag in pairs]
+    return [replace(step, gyro_aided=True) if layouts.FLAGS[flag] else step for step, flag in pairs]

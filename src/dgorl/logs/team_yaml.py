@@ -17,10 +17,10 @@ from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
 from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, valid_name
-from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7
+from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8
 from dgorl.sensing.kinds import KINDS
 
-FORMAT_VERSION = 3
+FORMAT_VERSION = 4
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
 A log gets the oldest version that can hold it, as ``docs/reference/compatibility.md`` lists.
@@ -55,6 +55,8 @@ class TeamYaml:
     """Whether a range of the log names the antenna ``body_origin``, which needs version 2."""
     has_fixes: bool = field(default=False, compare=False)
     """Whether the log has fixes, which need version 3."""
+    has_operator_poses: bool = field(default=False, compare=False)
+    """Whether an operator has set one of them, which needs version 4."""
 
     def with_beacons(self, beacons: Mapping[str, Any]) -> TeamYaml:
         """Return the team with those of some beacons that it does not place itself, and that are not its robots."""
@@ -107,6 +109,8 @@ def read_team(path: Path) -> TeamYaml:
 
 
 def _format_version(team: TeamYaml) -> int:
+    if team.has_operator_poses or is_newer_than_0_8(team.configuration):
+        return 4
     if team.has_fixes or is_newer_than_0_7(team.configuration):
         return 3
     has_new_setting = "reference" in team.configuration or is_newer_than_0_4(team.configuration)

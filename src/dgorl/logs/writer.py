@@ -25,7 +25,7 @@ from dgorl.measurements import (
     valid_name,
 )
 from dgorl.sensing.fixes import LARGEST_HEADING
-from dgorl.sensing.kinds import KINDS, Kind, base_class, is_position, values_of
+from dgorl.sensing.kinds import KINDS, Kind, base_class, is_operator_pose, is_position, values_of
 
 FILES = (
     "odometry.csv", *(kind.file for kind in KINDS), "heights.csv", "relative_poses.csv", "altitude.csv", "terrain.npz",
@@ -76,6 +76,7 @@ def _team(log: Log, path: Path) -> TeamYaml:
         log.configuration,
         has_positions=any(map(is_position, log.measurements)),
         has_fixes=any(isinstance(m, Fix) for m in log.measurements),
+        has_operator_poses=any(map(is_operator_pose, log.measurements)),
     )
     for m in log.measurements:
         if isinstance(m, Movement) and (
@@ -189,12 +190,15 @@ def _between_robots(kind: Kind, measurements: Sequence[Scalar], all_columns: boo
 def _fixes(fixes: Sequence[Fix], all_columns: bool) -> _Table:
     has_covariance = all_columns or any(m.covariance for m in fixes)
     has_antenna = all_columns or any(any(m.antenna) for m in fixes)
+    has_operator = all_columns or any(m.by_operator for m in fixes)
     needs_unit = all_columns or any(abs(m.theta or 0.0) > LARGEST_HEADING for m in fixes)
     header = f"t,robot,x,y,{'theta_rad' if needs_unit else 'theta'},sigma,heading_sigma"
     if has_covariance:
         header += f",{_COVARIANCE}"
     if has_antenna:
         header += ",antenna_x,antenna_y"
+    if has_operator:
+        header += ",by_operator"
 
     def row(m: Fix) -> list[object]:
         values: list[object] = [m.stamp, m.robot, m.x, m.y, m.theta, m.sigma, m.heading_sigma]
@@ -203,7 +207,9 @@ def _fixes(fixes: Sequence[Fix], all_columns: bool) -> _Table:
             values += xx, xy, None, yy, None, None
         elif has_covariance:
             values += m.covariance or (None,) * 6
-        return [*values, *m.antenna] if has_antenna else values
+        if has_antenna:
+            values += m.antenna
+        return [*values, int(m.by_operator)] if has_operator else values
 
     return header, map(row, fixes)
 

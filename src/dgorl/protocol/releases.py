@@ -119,7 +119,13 @@ def is_newer_than_0_7(settings: Settings) -> bool:
     """Return whether version 0.7.0 would reject nested settings, so that a file with them needs a later format."""
     corrects_fixes = any("fix" in entry.get("sensors", ()) for entry in settings.get("corrections") or ())
     has_fix_setting = any(name in settings for name in FIX_SETTINGS)
-    return corrects_fixes or has_fix_setting or "stays_when_off" in (settings.get("motion") or ())
+    has_motion_setting = "stays_when_off" in (settings.get("motion") or ())
+    return corrects_fixes or has_fix_setting or has_motion_setting or is_newer_than_0_8(settings)
+
+
+def is_newer_than_0_8(settings: Settings) -> bool:
+    """Return whether version 0.8.0 would reject nested settings, so that a file with them needs a later format."""
+    return "fix_patience" in settings
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

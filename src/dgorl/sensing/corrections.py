@@ -177,10 +177,12 @@ def _correct_gyro(rule: Correction, m: YawRate) -> YawRate | None:
 
 
 def _correct_fix(rule: Correction, m: Fix) -> Fix | None:
-    if m.stamp < first_stamp(rule):
+    """Correct a fix. An operator's pose has only the robot's clock in common with the source of the other fixes."""
+    if m.stamp < first_stamp(rule) or (m.by_operator and "odometry" not in rule.sensors):
         return m
     stamp = shift_time(rule, m.stamp)
-    return None if m.robot in rule.ignore or abs(stamp) > LARGEST else replace(m, stamp=stamp)
+    is_ignored = m.robot in rule.ignore and not m.by_operator
+    return None if is_ignored or abs(stamp) > LARGEST else replace(m, stamp=stamp)
 
 
 def _correct_scalar(rule: Correction, m: Scalar) -> Scalar | None:

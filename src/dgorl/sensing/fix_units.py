@@ -35,7 +35,9 @@ class DegreeCheck:
             self._travel_m += hypot(*motion_of(row)[:2])
 
     def add_fix(self, fix: Fix) -> None:
-        """Judge the next fix."""
+        """Judge the next fix. An operator's pose says nothing about the source of the others."""
+        if fix.by_operator:
+            return
         first = self._first
         has_paused = fix.stamp - self._last_stamp > LONGEST_PAUSE_S
         self._last_stamp = fix.stamp

@@ -14,7 +14,7 @@ from pymap3d import geodetic2enu
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.io.text import nearest, quoted
-from dgorl.measurements import SMALLEST_SIGMA, Fix
+from dgorl.measurements import FIX_SIGMA, SMALLEST_SIGMA, Fix
 
 DOCK_SIGMA = (0.05, 0.03)
 """The standard deviations of a robot's pose in a dock, in meters and radians, unless it states others."""
@@ -92,6 +92,18 @@ def gnss_covariance(xx: float, xy: float, yy: float, *, is_known: bool) -> tuple
     others write zeros or -1.
     """
     return (xx, xy, yy) if is_known or all(LEAST_VARIANCE <= each < inf for each in (xx, yy)) else None
+
+
+def operator_covariance(upper: Sequence[float | None]) -> tuple[float, ...]:
+    """Return the covariance of an operator's pose from the six planar entries of a ROS message.
+
+    Scripts often leave them zero, which AMCL accepts. The default of a fix then replaces that part.
+    """
+    xx, xy, _, yy, _, tt = (entry or 0.0 for entry in upper)
+    if abs(xx) < LEAST_VARIANCE or abs(yy) < LEAST_VARIANCE:
+        xx = yy = FIX_SIGMA[0] ** 2
+        xy = 0.0
+    return xx, xy, 0.0, yy, 0.0, FIX_SIGMA[1] ** 2 if abs(tt) < LEAST_VARIANCE else tt
 
 
 def are_outliers(far: int, total: int) -> bool:

@@ -15,6 +15,8 @@ LONGEST_GAP_S = 2.0
 """The robot may have moved during a longer gap in its odometry."""
 STARTUP_S = 10.0
 """A fix may precede the robot's first odometry by this long."""
+SUPERSEDING_S = 1e-3
+"""An operator's pose follows the last repetition of the fix that it ends by at least this time."""
 KEPT_ROWS = 1024
 """This many odometry rows are kept, to decide whether the robot has moved since a fix that arrives late."""
 
@@ -40,6 +42,8 @@ class FixRepeater:
         self._motion = [0.0, 0.0, 0.0]
         self._deadline = -inf
         """The time by which the next odometry must begin."""
+        self._held_at = -inf
+        """The timestamp of the held fix before any repetition."""
         self._released_at = -inf
 
     def hold(self, fix: Fix) -> None:
@@ -49,6 +53,7 @@ class FixRepeater:
         has_all_rows = len(self._rows) < KEPT_ROWS
         is_initial = not self._rows or (has_all_rows and fix.stamp < self._rows[0].start)
         self._fix = fix
+        self._held_at = fix.stamp
         self._motion = [0.0, 0.0, 0.0]
         self._deadline = fix.stamp + (STARTUP_S if is_initial else LONGEST_GAP_S)
         for row in self._rows:
@@ -56,9 +61,20 @@ class FixRepeater:
 
     def release(self, stamp: float) -> None:
         """Stop repeating, because the robot was picked up or put down at ``stamp`` seconds."""
-        self._released_at = stamp
-        if self._fix is not None and self._fix.stamp <= stamp:
+        self._released_at = max(self._released_at, stamp)
+        if self._held_at <= stamp:
             self._fix = None
+
+    def supersede(self, pose: Fix) -> Fix:
+        """Stop repeating what was held before an operator's pose, and return that pose.
+
+        If it arrives late, it is dated after the last repetition. The robot was at rest until then.
+        """
+        held = self._fix
+        self.release(pose.stamp)
+        if held is not None and self._fix is None and held.stamp >= pose.stamp:
+            return replace(pose, stamp=held.stamp + SUPERSEDING_S)
+        return pose
 
     def follow(self, row: Movement) -> Fix | None:
         """Take the robot's next odometry, and return a repetition at its end if one is due."""

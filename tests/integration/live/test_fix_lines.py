@@ -165,3 +165,52 @@ def test_a_peer_that_takes_gyro_data_but_no_fixes_is_named(tmp_path: Path, monke
             bench.feed("r1", type="fix", stamp=second, x=0.2 * second, y=0)
             bench.run(1, gyro=("r1",))
         assert any("r2 does not accept this robot's fixes" in what for what, _ in sender.warnings)
+
+
+def test_an_operators_pose_is_never_thinned_and_needs_the_next_formats(robot: Robot) -> None:
+    robot.drive(1, 0.2)
+    robot.send(type="fix", stamp=0.6, x=1, y=2, theta=0)
+    assert not robot.send(type="initial_pose", stamp=0.7, x=3, y=4, theta=1, sigma=0.5)
+    assert not robot.send(type="initial_pose", x=5, y=6, theta=0)
+    robot.drive(1, 0.2)
+    poses = [Fix("r1", 0.7, 3, 4, 1, 0.5, by_operator=True), Fix("r1", 1, 5, 6, 0, by_operator=True)]
+    assert robot.fixes() == [Fix("r1", 0.6, 1, 2, 0), *poses]
+    assert list(map(format_version, robot.bundles())) == [1, 1, 6, 1]
+    assert robot.query("PRAGMA user_version") == [6]
+
+
+@pytest.mark.parametrize("stamp", [1.2, 2.5, 3.0])
+def test_an_operators_pose_ends_a_held_fix_and_follows_all_its_repetitions(robot: Robot, stamp: float) -> None:
+    robot.send(type="dock", stamp=0, dock="left")
+    robot.drive(3, 0)
+    robot.send(type="initial_pose", stamp=stamp, x=5, y=6, theta=0)
+    robot.send(type="fix", stamp=1, x=1, y=2, theta=0, hold=True)  # A latched message arrives late.
+    robot.drive(3, 0)
+    *others, last = sorted(robot.fixes(), key=lambda fix: fix.stamp)
+    assert last.by_operator
+    assert others[-1].stamp < last.stamp <= 3.0
+
+
+def test_an_operators_pose_passes_while_the_other_fixes_are_left_out(tmp_path: Path) -> None:
+    with Bench(tmp_path) as bench:
+        robot = Robot(bench, "corrections: [{sensors: [fix], robot: r1, time_offset: -0.25}]")
+        for second in range(6):
+            robot.send(type="fix", stamp=second, x=48 + 9e-6 * second, y=11)
+            robot.drive(1, 1)
+        robot.send(type="initial_pose", x=5, y=6, theta=0)
+        robot.send(type="fix", stamp=6, x=48 + 9e-6 * 6, y=11)
+        robot.drive(1, 1)
+        assert robot.fixes()[2:] == [Fix("r1", 6, 5, 6, 0, by_operator=True)]
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({}, "theta"),
+        ({"theta": nan}, "theta"),
+        ({"theta": 0, "sigma": 0}, "zero"),
+        ({"theta": 0, "stamp": 99}, "ahead"),
+    ],
+)
+def test_a_bad_operators_pose_is_refused_with_its_cause(robot: Robot, values: dict, message: str) -> None:
+    assert message in robot.send(type="initial_pose", x=1, y=2, **values)

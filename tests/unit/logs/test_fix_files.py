@@ -258,3 +258,18 @@ def test_a_log_with_nothing_but_gnss_asks_for_the_origin(tmp_path: Path) -> None
 def test_a_column_of_nlos_flags_gets_the_name_that_is_read(tmp_path: Path) -> None:
     log = read_table(tmp_path, "t,from,to,range,NLOS\n1,r1,r2,3,0\n", "ranges.csv")
     assert any("To use `NLOS` as `nlos_probability`, rename it" in note for note in log.notes)
+
+
+@pytest.mark.parametrize(
+    ("cells", "problem"), [("1,2,,1", "needs the heading"), ("1,2,0,maybe", "must be 1, 0"), ("nan,2,0,true", "NaN")]
+)
+def test_a_bad_operators_pose_in_a_table_is_refused(tmp_path: Path, cells: str, problem: str) -> None:
+    with pytest.raises(LogError, match=f"fixes.csv:2: .*{problem}"):
+        read_table(tmp_path, f"t,robot,x,y,theta,by_operator\n1,r1,{cells}\n")
+
+
+@pytest.mark.parametrize(("sensors", "stamp"), [(["fix"], 2.0), (["fix", "odometry"], 1.5)])
+def test_only_a_correction_of_the_robots_clock_shifts_an_operators_pose(sensors: list[str], stamp: float) -> None:
+    rule = {"robot": "r1", "sensors": sensors, "time_offset": -0.5}
+    pose = Fix("r1", 2.0, 1.0, 2.0, 0.0, by_operator=True)
+    assert Corrector(Configuration(corrections=[rule])).apply(pose) == replace(pose, stamp=stamp)

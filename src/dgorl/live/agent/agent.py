@@ -222,6 +222,8 @@ class Agent:
             self._sensors.put_down(measured.stamp)
             self._queue(measured)
         elif (corrected := self._sensors.correct(measured)) is not None:
+            if isinstance(corrected, Fix) and corrected.by_operator:
+                corrected = self._sensors.repeater.supersede(corrected)
             self._queue(corrected)
             if isinstance(corrected, OdometryRow) and (repeated := self._sensors.repeater.follow(corrected)):
                 self._queue(repeated)

@@ -97,7 +97,7 @@ class OwnSensors:
             self._degrees.add_odometry(corrected)
         elif isinstance(corrected, Fix):
             self._degrees.add_fix(corrected)
-            return None if self._degrees.fault else corrected
+            return None if self._degrees.fault and not corrected.by_operator else corrected
         return None if corrected is None else self._flags.apply(corrected)
 
     def note(self, sealed: Sealed, now: float) -> None:

@@ -133,6 +133,19 @@ class _Fix(_Line, frozen=True, tag="fix", omit_defaults=True):
     hold: bool = False
 
 
+class _InitialPose(_Line, frozen=True, tag="initial_pose", omit_defaults=True):
+    """The unchecked values of an operator's pose. Without ``stamp``, it is the robot's present pose."""
+
+    x: float
+    y: float
+    theta: float
+    stamp: float | None = None
+    sigma: float | None = None
+    heading_sigma: float | None = None
+    covariance: tuple[float, ...] | None = None
+    antenna: tuple[float, float] | None = None
+
+
 class _Dock(_Line, frozen=True, tag="dock"):
     stamp: float
     dock: str
@@ -181,6 +194,7 @@ _AnyLine: Any = Union[
         _Moved,
         Carried,
         _Fix,
+        _InitialPose,
         _Dock,
         *_SCALAR_LINES,
     )
@@ -241,13 +255,15 @@ def read_line(
     elif fields.get(SENDER, robot) != robot:
         _check_own_line(fields, robot, team)
         on_unknown_key(f"the key `from` of {fields['type']} lines is not used, because this agent is no gateway")
-    if isinstance(parsed, _Fix) and abs(parsed.theta or 0.0) > LARGEST_HEADING:
+    if isinstance(parsed, _Fix | _InitialPose) and abs(parsed.theta or 0.0) > LARGEST_HEADING:
         on_unknown_key("`theta` of a fix is more than a turn; it is read as radians, so convert it if it is in degrees")
-    if ahead:
+    if isinstance(parsed, _InitialPose) and parsed.stamp is None:
+        parsed = msgspec.structs.replace(parsed, stamp=now)
+    elif ahead:
         parsed = _shift_timestamps(parsed, ahead)
     measured: Measurement | Notice | tuple[Range, Bearing]
     try:
-        if isinstance(parsed, _Fix | _Dock):
+        if isinstance(parsed, _Fix | _InitialPose | _Dock):
             measured = _fix(parsed, robot, configuration or Configuration())
         else:
             measured = _measured(parsed, robot)
@@ -379,6 +395,9 @@ def _shift_timestamps(parsed: _Line, ahead: float) -> _Line:
 def fix_line(fix: Fix, *, hold: bool = False, is_gnss: bool = False) -> bytes:
     """Return the JSON line of a fix. With ``is_gnss``, its x and y are the latitude and the longitude."""
     antenna = fix.antenna if any(fix.antenna) else None
+    if fix.by_operator and fix.theta is not None:
+        spreads = fix.sigma, fix.heading_sigma, fix.covariance
+        return msgspec.json.encode(_InitialPose(fix.x, fix.y, fix.theta, fix.stamp, *spreads, antenna))
     line = _Fix(fix.stamp, fix.x, fix.y, fix.theta, fix.sigma, fix.heading_sigma, fix.covariance, antenna, hold=hold)
     if is_gnss:
         line = msgspec.structs.replace(line, x=None, y=None, latitude=fix.x, longitude=fix.y)
@@ -390,18 +409,24 @@ def dock_line(dock: str, stamp: float) -> bytes:
     return msgspec.json.encode(_Dock(stamp, dock))
 
 
-def _fix(line: _Fix | _Dock, robot: str, configuration: Configuration) -> Fix | HeldFix:
+def _fix(line: _Fix | _InitialPose | _Dock, robot: str, configuration: Configuration) -> Fix | HeldFix:
     if robot in configuration.tags:
         raise MeasurementError(f"{robot} is a tag, and only a robot with odometry can use fixes; leave them out")
     if isinstance(line, _Dock):
         fix = dock_fix(robot, line.stamp, line.dock, configuration)
         return HeldFix(replace(fix, sigma=line.sigma, heading_sigma=line.heading_sigma))
+    antenna = line.antenna or (0.0, 0.0)
+    if isinstance(line, _InitialPose):
+        assert line.stamp is not None
+        spreads = line.sigma, line.heading_sigma
+        if reason := invalid_fix((line.x, line.y), (*spreads, *variances_of(line.covariance)), is_gnss=False):
+            raise InvalidValue(reason)
+        return Fix(robot, line.stamp, line.x, line.y, line.theta, *spreads, line.covariance, antenna, by_operator=True)
     is_gnss = line.latitude is not UNSET and line.x is None
     position: tuple[Any, Any] = (line.latitude, line.longitude) if is_gnss else (line.x, line.y)
     heading_sigma = None if line.theta is None else line.heading_sigma
     if reason := invalid_fix(position, (line.sigma, heading_sigma, *variances_of(line.covariance)), is_gnss=is_gnss):
         raise InvalidValue(reason)
-    antenna = line.antenna or (0.0, 0.0)
     fix = Fix(robot, line.stamp, *position, line.theta, line.sigma, heading_sigma, line.covariance, antenna)
     if is_gnss:
         fix = project_gnss(fix, configuration)

@@ -8,7 +8,7 @@ from math import inf
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import VERSION
-from dgorl.protocol.bundles.wire import FIX_VERSION, format_version
+from dgorl.protocol.bundles.wire import FIX_VERSION, OPERATOR_VERSION, format_version
 
 CHECK_INTERVAL_S = 5.0
 """The interval between checks in seconds. A bundle reaches a neighbor with a good link well within this time."""
@@ -49,6 +49,8 @@ class UpgradeCheck:
         content = "gyro-aided odometry or NLOS probabilities"
         if self._probe_version == FIX_VERSION:
             content = "fixes or the times of its last motion"
+        elif self._probe_version == OPERATOR_VERSION:
+            content = "poses from an operator"
         self._probe_version = VERSION
         self._next_check, self._probe = now + CHECK_INTERVAL_S, None
         for robot, missed in self._missed.items():

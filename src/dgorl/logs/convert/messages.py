@@ -24,7 +24,7 @@ PACKAGE = "dgorl_msgs/msg"
 PLAIN: Mapping[type, str] = {float: "float64", int: "uint64", str: "string", bool: "bool"}
 CLASSES: tuple[type, ...] = (*get_args(Measurement), ClockReading)
 """The measurement classes that an MCAP file stores. After adding a class or field, increase ``mcap.FORMAT_VERSION``."""
-FIELDS_ADDED_IN = {"gyro_aided": 2, "nlos_probability": 3}
+FIELDS_ADDED_IN = {"gyro_aided": 2, "nlos_probability": 3, "by_operator": 6}
 """The format version that added each field. In a file of an older version, the field takes its default value."""
 
 TICK = f"{PACKAGE}/Tick"

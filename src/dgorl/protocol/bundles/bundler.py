@@ -213,7 +213,9 @@ class Bundler:
     def _thin_fixes(self, fixes: Iterable[Fix]) -> Iterator[Fix]:
         """Yield the fixes that an estimator would keep. Most sources are faster, so the others count as no loss."""
         for fix in sorted(fixes, key=lambda fix: fix.order):
-            if not self._sent_fixes.has(fix):
+            if fix.by_operator:
+                yield fix
+            elif not self._sent_fixes.has(fix):
                 self._sent_fixes.add([fix])
                 self._sent_fixes.keep(fix.stamp - FIX_MEMORY_S, np.inf)
                 yield fix

@@ -61,6 +61,9 @@ GATEWAY_VERSION = 4
 FIX_VERSION = 5
 """The format version of bundles with fixes or with ``moved_at``."""
 
+OPERATOR_VERSION = 6
+"""The format version of bundles with an operator's pose."""
+
 ROWS = 1024
 """The largest number of rows of one kind in a bundle."""
 
@@ -120,6 +123,7 @@ class _Fix(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=T
     heading_sigma: float | None = None
     covariance: Annotated[tuple[float, ...], Meta(max_length=6)] | None = None
     antenna: tuple[float, float] = (0.0, 0.0)
+    by_operator: bool = False
 
 
 class Body(msgspec.Struct, array_like=True, frozen=True, forbid_unknown_fields=True):
@@ -191,6 +195,8 @@ def seal(bundle: Bundle, signer: Signer) -> Sealed:
 
 def format_version(bundle: Bundle) -> int:
     """Return the oldest format version that can carry the bundle."""
+    if any(fix.by_operator for fix in bundle.fixes):
+        return OPERATOR_VERSION
     if bundle.fixes or bundle.moved_at is not None:
         return FIX_VERSION
     if bundle.robot == WORLD:
@@ -202,7 +208,7 @@ def format_version(bundle: Bundle) -> int:
 
 def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
     """Return the unverified signature and the body of a bundle of any known format version. Raises Rejected."""
-    return unwrap(data, largest, FIX_VERSION)
+    return unwrap(data, largest, OPERATOR_VERSION)
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
@@ -359,8 +365,9 @@ def encode(bundle: Bundle) -> bytes:
 def _fix_row(fix: Fix, stamp_index: int) -> list[Any]:
     optional = [None if value is None else short(value) for value in (fix.theta, fix.sigma, fix.heading_sigma)]
     covariance = fix.covariance and list(map(short, fix.covariance))
-    antenna = list(map(short, fix.antenna)) if any(fix.antenna) else None
-    return _trimmed([stamp_index, short(fix.x), short(fix.y)], [*optional, covariance, antenna])
+    antenna = list(map(short, fix.antenna)) if any(fix.antenna) or fix.by_operator else None
+    rest = [*optional, covariance, antenna, fix.by_operator or None]
+    return _trimmed([stamp_index, short(fix.x), short(fix.y)], rest)
 
 
 def _frame_values(pose: FramePose | None) -> list[float]:

@@ -12,10 +12,12 @@ import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
 from dgorl.protocol.bundles.envelope import stated_version
-from dgorl.protocol.bundles.wire import FIX_VERSION
+from dgorl.protocol.bundles.wire import FIX_VERSION, OPERATOR_VERSION
 from dgorl.protocol.journal.schema import (
+    FIXES_VERSION,
     NEWEST_VERSION,
     THINNED,
+    VERSION,
     Kind,
     Run,
     SensorRecord,
@@ -75,10 +77,13 @@ class Entries:
         body = msgspec.json.encode(run)
         self._database.execute(f"INSERT INTO entries (kind, body) VALUES ({Kind.RUN}, ?)", (body,))
 
+    def version(self) -> int:
+        """Return the journal's format version."""
+        return int(self._database.execute("PRAGMA user_version").fetchone()[0])
+
     def raise_version(self, version: int) -> None:
         """Mark the journal as being of at least this format version. Existing entries stay as they are."""
-        (present,) = self._database.execute("PRAGMA user_version").fetchone()
-        if version > present:
+        if version > self.version():
             self._database.execute(f"PRAGMA user_version = {version}")
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
@@ -118,7 +123,10 @@ class Entries:
     def add_tick(self, now: float, accepted: Sequence[Entry], is_thinned: bool = False) -> None:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
         numbers = [self.number(sealed) for sealed in accepted]
-        body = msgspec.msgpack.encode([*numbers, THINNED] if is_thinned else numbers)
+        if is_thinned:
+            self.raise_version(NEWEST_VERSION)
+            numbers.append(THINNED)
+        body = msgspec.msgpack.encode(numbers)
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
 
     def number(self, sealed: Entry | Sealed) -> int:
@@ -216,14 +224,22 @@ class Entries:
         return row[0] if row else 0
 
     def _insert(self, sealed: Entry | Sealed) -> int:
-        if stated_version(sealed.data) == FIX_VERSION:
-            self.raise_version(NEWEST_VERSION)
+        if (version := version_for_bundle(sealed.data)) > VERSION:
+            self.raise_version(version)
         number = self._database.execute(
             f"INSERT INTO entries (kind, robot, epoch, sequence, body) VALUES ({Kind.BUNDLE}, ?, ?, ?, ?)",
             (*_name(sealed), sealed.data),
         ).lastrowid
         assert number is not None
         return number
+
+
+def version_for_bundle(data: bytes) -> int:
+    """Return the format version that a journal needs to hold a signed bundle."""
+    stated = stated_version(data)
+    if stated == OPERATOR_VERSION:
+        return NEWEST_VERSION
+    return FIXES_VERSION if stated == FIX_VERSION else VERSION
 
 
 def _name(sealed: Entry | Sealed) -> tuple[str, str, int]:

@@ -40,11 +40,13 @@ TAGS_VERSION = 3
 """The version of a journal in which a run has tags, or another setting that release 0.4.0 lacks."""
 GATEWAY_VERSION = 4
 """The version of a journal of a team in which a tag or a gateway runs an agent."""
-NEWEST_VERSION = 5
+FIXES_VERSION = 5
 """The version of a journal with a setting or a bundle format that release 0.7.0 lacks."""
+NEWEST_VERSION = 6
+"""The version of a journal with a thinned update, or with a setting or a bundle format that release 0.8.0 lacks."""
 
 THINNED = 0
-"""Among the entry numbers of an update, this says that its bundles were thinned. Releases up to 0.8.0 ignore it."""
+"""Among the entry numbers of an update, this says that its bundles were thinned."""
 
 LARGEST_BUNDLE = 2**20
 """The size limit in bytes for reading a stored bundle. It is far above the limit on the network."""
