@@ -78,7 +78,16 @@ def test_the_version_of_an_mcap_file(
 
 
 @pytest.mark.parametrize(
-    ("odometry", "version"), [("/r2/odom", 2), ("none", 3), ("{topic: /r2/odom, type: commanded}", 3)]
+    ("odometry", "version"),
+    [
+        ("/r2/odom", 2),
+        ("none", 3),
+        ("{topic: /r2/odom, type: commanded}", 3),
+        ("/r2/odom, fix: /pose", 4),
+        ("/r2/odom, fix: {topic: /pose, frame: odom}", 5),
+        ("/r2/odom, fix: {topic: /pose, child_frame: imu}", 5),
+        ("/r2/odom, initial_pose: /initialpose", 5),
+    ],
 )
 def test_the_version_of_a_bag_map(odometry: str, version: int, tmp_path: Path) -> None:
     (path := tmp_path / "map.yaml").write_text(f"robots: {{r1: {{odometry: /r1/odom}}, r2: {{odometry: {odometry}}}}}")

@@ -200,7 +200,8 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         motion=motion_settings(team.configuration, options.robot),
         anchors=anchors,
         docks=tuple(docks),
-        expects_fixes=bool(docks or team.configuration.origin) or any(each.fix for each in bag_map.robots.values()),
+        expects_fixes=bool(docks or team.configuration.origin)
+        or any(each.fix or each.initial_pose for each in bag_map.robots.values()),
     )
 
 

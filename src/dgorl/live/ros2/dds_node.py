@@ -41,8 +41,8 @@ class DdsNode:
             log.warning("the DDS fallback cannot use a discovery server or rmw_zenoh; source ROS 2 to use rclpy")
         self._rosless, self._namespace, self._domain = rosless, namespace, domain
         self._lock = threading.RLock()  # rosless deadlocks if two threads query the graph or create endpoints.
-        self._subscribed: dict[str, tuple[str, Callable[[bytes], None], bool]] = {}
-        self._advertised: dict[str, str] = {}
+        self._subscribed: dict[str, tuple[str, Callable[[bytes], None], bool, bool]] = {}
+        self._advertised: dict[str, tuple[str, bool]] = {}
         self._readers: dict[str, tuple[threading.Thread, threading.Event]] = {}
         self._publishers: dict[str, rosless.Publisher] = {}
         self._participant = rosless.Node(domain)
@@ -69,27 +69,35 @@ class DdsNode:
         """Return nothing, because DDS transmits only the name of a type."""
         return {}
 
-    def subscribe(self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
+    ) -> None:
         """Pass each CDR-encoded message to ``callback`` in a thread of its own."""
         with self._lock, _as_runtime_error():
             self._stop_readers([topic])
             subscription = self._participant.subscribe(
                 topic,
                 self._rosless.mangle_type(message_type),  # With the DDS name, rosless does not decode the messages.
-                reliability="reliable" if latched else "best_effort",
+                reliability="reliable" if latched or reliable else "best_effort",
                 durability="transient_local" if latched else "volatile",
                 depth=SUBSCRIPTION_DEPTH,
             )
             stop = threading.Event()
             thread = threading.Thread(target=_read, args=(subscription, callback, stop), daemon=True, name=topic)
-            self._subscribed[topic], self._readers[topic] = (message_type, callback, latched), (thread, stop)
+            self._subscribed[topic] = message_type, callback, latched, reliable
+            self._readers[topic] = thread, stop
             thread.start()
 
-    def advertise(self, topic: str, message_type: str) -> None:
-        """Create a reliable publisher."""
+    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
+        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
         with self._lock, _as_runtime_error():
-            self._publishers[topic] = self._participant.advertise(topic, message_type, depth=PUBLISHER_DEPTH)
-            self._advertised[topic] = message_type
+            self._publishers[topic] = self._participant.advertise(
+                topic,
+                message_type,
+                durability="transient_local" if latched else "volatile",
+                depth=1 if latched else PUBLISHER_DEPTH,
+            )
+            self._advertised[topic] = message_type, latched
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic."""
@@ -116,8 +124,8 @@ class DdsNode:
                 log.warning("discovery has missed topics; rejoining", extra={"fields": {"topics": missed[:10]}})
                 self.close()
                 self._participant = self._rosless.Node(self._domain)
-                for topic, message_type in self._advertised.items():
-                    self.advertise(topic, message_type)
+                for topic, publisher in self._advertised.items():
+                    self.advertise(topic, *publisher)
                 for topic, subscription in self._subscribed.items():
                     self.subscribe(topic, *subscription)
 

@@ -22,7 +22,8 @@ from dgorl.live.ros2.odometry_frames import OdometryHistory
 from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
-from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.initial_poses import InitialPoseReader
+from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
@@ -116,6 +117,8 @@ class Inputs:
                 if subscription is None or subscription.message_type != published[topic] or not subscription.handlers:
                     subscription = self._subscribe(topic, published[topic], logging.ERROR)
                 subscription.is_published = True
+            elif subscription is None and topic == self._operator_topic:  # Its publisher may send only once.
+                self._subscribe(topic, self._expected[topic], logging.ERROR)
             elif subscription is None and self._subscribe_early and topic in self._expected:
                 self._subscribe(topic, self._expected[topic], logging.DEBUG)
         self._report_skipped()
@@ -166,6 +169,11 @@ class Inputs:
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
 
+    @property
+    def _operator_topic(self) -> str | None:
+        source = self._map.robots[self._settings.robot].initial_pose
+        return None if source is None else source.topic
+
     def _prefix_faults(self, since: float, frame: str, child_frame: str) -> Iterator[SensorFault]:
         """Yield a fault for each frame that the odometry names, and that the node publishes with a prefix."""
         settings, robot = self._settings, self._settings.robot
@@ -206,7 +214,8 @@ class Inputs:
             is_latched = topic == self._settings.static_tf_topic
             if topic in self._sensors and self._map.stamps != "log":  # An old fix must not get its arrival time.
                 is_latched = self._sensors[topic].reader.is_latched
-            self._node.subscribe(topic, message_type, lambda raw: self._receive(topic, subscription, raw), is_latched)
+            receive = partial(self._receive, topic, subscription)
+            self._node.subscribe(topic, message_type, receive, is_latched, reliable=topic == self._operator_topic)
         except (DgorlError, RuntimeError) as error:
             subscription.handlers = []
             fields = {"topic": topic, "why": str(error)}
@@ -223,6 +232,10 @@ class Inputs:
         if topic == self._settings.static_tf_topic:
             return [lambda raw, _: self._static_transforms.add(decode(layouts[0], message_type, raw))]
         robot, handlers = self._settings.robot, list[Handler]()
+        if topic == self._operator_topic:
+            frame = self._settings.frames.team if self._settings.team_tf else MAP_FRAME
+            reader = InitialPoseReader(self._map, robot, message_type, skipped, frame)
+            return [lambda raw, arrival_ns: self._set_pose(reader, decode(layouts[0], message_type, raw), arrival_ns)]
         if is_own_topic(self._map, robot, topic):
             sensor = TopicSensor(robot, self._map, topic, message_type, layouts, skipped, self._static_transforms)
             self._sensors[topic] = sensor
@@ -235,6 +248,11 @@ class Inputs:
                 self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts, tree)
                 handlers.append(partial(self._add_pose, name))
         return handlers
+
+    def _set_pose(self, reader: InitialPoseReader, message: object, arrival_ns: int) -> None:
+        if (pose := reader.read(message, arrival_ns)) is not None:
+            log.info("an operator has set the pose", extra={"fields": {"x": pose.x, "y": pose.y, "theta": pose.theta}})
+            self._send_line(line_of(pose))
 
     def _add_pose(self, robot: str, raw: bytes, arrival_ns: int) -> None:
         settings = self._settings

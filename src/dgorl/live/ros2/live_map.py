@@ -14,6 +14,7 @@ from pathlib import Path
 
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import nearest, quoted
+from dgorl.logs.bags.initial_poses import INITIAL_POSE
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
 from dgorl.logs.bags.message_types import FIXES
@@ -71,7 +72,8 @@ def read_live_map(
         odometry = entry.odometry and replace(entry.odometry, topic=resolve(entry.odometry.topic, namespace))
         imu = entry.imu and replace(entry.imu, topic=resolve(entry.imu.topic, namespace))
         fix = entry.fix and replace(entry.fix, topic=resolve(entry.fix.topic, namespace))
-        return replace(entry, odometry=odometry, imu=imu, fix=fix, truth=None)
+        initial = entry.initial_pose and replace(entry.initial_pose, topic=resolve(entry.initial_pose.topic, namespace))
+        return replace(entry, odometry=odometry, imu=imu, fix=fix, initial_pose=initial, truth=None)
 
     robots = {name: replace(resolved(bag_map.robots.get(name, Robot())), is_tag=name in tags) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
@@ -111,7 +113,10 @@ def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
     if entry.imu is not None:
         topics[entry.imu.topic] = IMU
     if entry.fix is not None:
-        topics.setdefault(entry.fix.topic, FIXES[0] if entry.fix.child_frame is None else TRANSFORMS)
+        is_tf = entry.fix.looks_like_tf or bool(entry.fix.frame and entry.fix.child_frame)
+        topics.setdefault(entry.fix.topic, TRANSFORMS if is_tf else FIXES[0])
+    if entry.initial_pose is not None:
+        topics[entry.initial_pose.topic] = INITIAL_POSE
     return topics
 
 

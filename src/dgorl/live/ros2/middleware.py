@@ -39,14 +39,17 @@ class Node(Protocol):
     def definitions(self, message_type: str) -> dict[str, str]:
         """Return the installed .msg definitions of a type and of all types in it, or nothing if there are none."""
 
-    def subscribe(self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
+    ) -> None:
         """Pass each CDR-encoded message to ``callback`` in another thread. This replaces an earlier subscription.
 
-        A latched subscription also receives the messages that were published before it existed.
+        A latched subscription also receives the messages that were published before it existed. A subscription that is
+        neither latched nor ``reliable`` uses best effort.
         """
 
-    def advertise(self, topic: str, message_type: str) -> None:
-        """Create a reliable publisher."""
+    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
+        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic. Omitted fields keep their defaults."""

@@ -92,14 +92,16 @@ class RclpyNode:
             lines.append(f"{base}{'[]' if match['sequence'] else match['array'] or ''} {name}")
         return {**definitions, message_type: "\n".join(lines)}
 
-    def subscribe(self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
+    ) -> None:
         """Pass each CDR-encoded message to ``callback`` in the executor's thread."""
         from rclpy.qos import DurabilityPolicy, QoSProfile, ReliabilityPolicy
 
         qos = QoSProfile(depth=SUBSCRIPTION_DEPTH)
         if latched:
             qos.durability = DurabilityPolicy.TRANSIENT_LOCAL
-        else:
+        elif not reliable:
             qos.reliability = ReliabilityPolicy.BEST_EFFORT  # This is compatible with every publisher.
 
         def receive(message: bytes) -> None:  # rclpy inspects the callback's signature.
@@ -118,10 +120,13 @@ class RclpyNode:
             self._has_tasks.trigger()
             done.result(CALL_TIMEOUT_S)
 
-    def advertise(self, topic: str, message_type: str) -> None:
-        """Create a reliable publisher."""
+    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
+        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        from rclpy.qos import DurabilityPolicy, QoSProfile
+
+        qos = QoSProfile(depth=1, durability=DurabilityPolicy.TRANSIENT_LOCAL) if latched else PUBLISHER_DEPTH
         with _as_runtime_error():
-            self._publishers[topic] = self._node.create_publisher(_message_class(message_type), topic, PUBLISHER_DEPTH)
+            self._publishers[topic] = self._node.create_publisher(_message_class(message_type), topic, qos)
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic."""
@@ -225,8 +230,8 @@ def serve(connection: Connection) -> None:
                 if node is None:
                     node = RclpyNode(*arguments)
                 elif method == "subscribe":
-                    topic, message_type, latched = arguments
-                    node.subscribe(topic, message_type, partial(send, topic), latched)
+                    topic, message_type, latched, reliable = arguments
+                    node.subscribe(topic, message_type, partial(send, topic), latched, reliable)
                 elif method == "serve":
                     node.serve(arguments[0], partial(send, arguments[0]))
                 else:

@@ -78,14 +78,16 @@ class RelayNode:
         """Return the installed .msg definitions of a type. A subscription's callback must not call this."""
         return dict(self._call("definitions", message_type))
 
-    def subscribe(self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
+    ) -> None:
         """Pass each CDR-encoded message to ``callback`` in the receiving thread."""
         self._callbacks[topic] = callback
-        self._call("subscribe", topic, message_type, latched)
+        self._call("subscribe", topic, message_type, latched, reliable)
 
-    def advertise(self, topic: str, message_type: str) -> None:
-        """Create a reliable publisher."""
-        self._call("advertise", topic, message_type)
+    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
+        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        self._call("advertise", topic, message_type, latched)
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values, which must all be of built-in types."""

@@ -42,14 +42,20 @@ class FixReader:
         if kind not in FIXES:
             what = f"{source.topic} is a {kind}; name a topic with one of the types {', '.join(FIXES)}, or TF"
             raise bag_map.error(f"robots.{robot}.fix", what)
-        if source.child_frame is not None:
-            what = f"{source.topic} is a {kind}, but `child_frame` is only for a TF topic; remove it"
-            raise bag_map.error(f"robots.{robot}.fix", what)
         self.source = source
         self.is_gnss = kind == NAV_SAT_FIX
         self._robot = robot
         self._tree = tree
         self._skipped = skipped
+
+    @property
+    def missing_mounting(self) -> str | None:
+        """Explain to the user that the static transforms lack ``child_frame``, if they do."""
+        child = self.source.child_frame
+        if child is None or self._tree.pose_in_base(child) is not None:
+            return None
+        remedy = "check `child_frame`, and that /tf_static has that sensor"
+        return f"no static transform connects {quoted(child)} with the robot's base; {remedy}"
 
     def read(self, message: Any, stamp: float) -> Fix | None:
         """Return the fix in a message that was measured at ``stamp`` seconds, or None."""
@@ -60,6 +66,9 @@ class FixReader:
                 f"name a topic in the map's frame, or set `frame: {brief(frame)}` for this fix if all robots share it"
             )
             self._skipped[f"fix in the odometry frame {quoted(frame)} on {self.source.topic}; {remedy}"] += 1
+            return None
+        if problem := self.missing_mounting:
+            self._skipped[f"fix on {self.source.topic}, because {problem}"] += 1
             return None
         try:
             return self._read_gnss(message, stamp) if self.is_gnss else self._read_pose(message, stamp)
@@ -77,18 +86,18 @@ class FixReader:
             covariance = gnss_covariance(*entries, is_known=bool(message.position_covariance_type))
         position = float(message.latitude), float(message.longitude)
         self._check(position, covariance[::2] if covariance else ())
-        antenna = antenna_in(self._tree, frame_of(message)) or (0.0, 0.0, 0.0)
+        antenna = antenna_in(self._tree, self.source.child_frame or frame_of(message)) or (0.0, 0.0, 0.0)
         return Fix(self._robot, stamp, *position, sigma=self.source.sigma, covariance=covariance, antenna=antenna[:2])
 
     def _read_pose(self, message: Any, stamp: float) -> Fix:
         source = self.source
         pose = getattr(message.pose, "pose", message.pose)
         position = float(pose.position.x), float(pose.position.y)
-        child = getattr(message, "child_frame_id", "").lstrip("/")
+        child = (source.child_frame or str(getattr(message, "child_frame_id", ""))).lstrip("/")
         mounting = self._tree.mounting_of(child) if child else None
         T_base_child = np.eye(4) if mounting is None else mounting
         antenna = float(T_base_child[0, 3]), float(T_base_child[1, 3])
-        theta = None if source.heading is False else _heading(pose.orientation, T_base_child)
+        theta = None if source.heading is False else heading_of(pose.orientation, T_base_child)
         xx, xy, xt, yy, yt, tt = (float(getattr(message.pose, "covariance", np.zeros(36))[k]) for k in ROS)
         if source.heading_sigma is not None:
             xt = yt = 0.0
@@ -115,7 +124,7 @@ def open_fix_reader(
     return TfFixReader(bag_map, robot, tree, skipped) if kind in TF else FixReader(bag_map, robot, kind, tree, skipped)
 
 
-def _heading(q: Any, T_base_child: Array) -> float | None:
+def heading_of(q: Any, T_base_child: Array) -> float | None:
     """Return the yaw of the base in radians, or None if the child frame's quaternion is null or NaN."""
     if not 1e-6 < abs(q.x) + abs(q.y) + abs(q.z) + abs(q.w) < 1e6:
         return None

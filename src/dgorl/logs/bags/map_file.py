@@ -22,6 +22,7 @@ from dgorl.logs.bags.mapping import (
     BagMap,
     FixSource,
     ImuSource,
+    InitialPoseSource,
     MeasurementRule,
     PoseSource,
     Robot,
@@ -32,7 +33,7 @@ from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, SMALLEST_SIGMA, valid_name
 
 KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
-ROBOT = ("odometry", "truth", "tags", "imu", "time_offset", "fix")
+ROBOT = ("odometry", "truth", "tags", "imu", "time_offset", "fix", "initial_pose")
 FIX_SIGMAS = ("sigma", "heading_sigma")
 FIX_SWITCHES = ("heading", "hold", "latched", "owns_tf")
 SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "axes", "type", "use", "vertical")
@@ -141,9 +142,19 @@ class _Reader:
         tags, imu = self._tags(f"{key}.tags", data.get("tags", [])), self._imu(f"{key}.imu", data.get("imu"))
         time_offset = self._number(f"{key}.time_offset", data.get("time_offset", 0.0))
         fix = self._fix(f"{key}.fix", data.get("fix"))
-        if fix and is_tag:
-            raise self._error(f"{key}.fix", "needs a robot with odometry; remove it from this tag")
-        return Robot(odometry, truth, tags, imu, time_offset, is_tag, fix)
+        initial_pose = self._initial_pose(f"{key}.initial_pose", data.get("initial_pose"))
+        if is_tag and (fix or initial_pose):
+            wrong = f"{key}.fix" if fix else f"{key}.initial_pose"
+            raise self._error(wrong, "needs a robot with odometry; remove it from this tag")
+        robot = Robot(odometry, truth, tags, imu, time_offset, is_tag, fix, initial_pose)
+        if initial_pose and initial_pose.topic in robot.own_topics:
+            raise self._error(f"{key}.initial_pose", "is also a sensor's topic; name RViz's, such as /initialpose")
+        return robot
+
+    def _initial_pose(self, key: str, value: Any) -> InitialPoseSource | None:
+        if value is None or isinstance(value, str):
+            return None if value is None else InitialPoseSource(value)
+        return InitialPoseSource(**self._texts(key, self._mapping(key, value, ("topic", "frame"))))
 
     def _fix(self, key: str, value: Any) -> FixSource | None:
         if value is None or isinstance(value, str):
@@ -155,10 +166,11 @@ class _Reader:
                 raise self._error(f"{key}.{name}", f"must be true or false, got {brief(repr(given))}")
             if name in FIX_SIGMAS and not SMALLEST_SIGMA <= self._number(f"{key}.{name}", given) <= LARGEST:
                 raise self._error(f"{key}.{name}", f"must be a positive number of meters or radians, got {given}")
-        if "child_frame" in data and options.get("owns_tf") is False:
+        source = FixSource(**self._texts(key, data), **options)
+        if source.looks_like_tf and source.owns_tf is False:
             why = "because the node would read its own transform as a fix"
             raise self._error(f"{key}.owns_tf", f"cannot be false for a fix from TF, {why}; remove it")
-        return FixSource(**self._texts(key, data), **options)
+        return source
 
     def _source(self, key: str, value: Any) -> PoseSource | None:
         if value is None or isinstance(value, str):

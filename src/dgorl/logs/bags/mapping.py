@@ -14,14 +14,15 @@ from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
 
-MAP_VERSION = 4
+MAP_VERSION = 5
 """The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
 
-Version 3 added ``odometry: none`` and ``type: commanded``, and version 4 ``fix``. A map is written in the oldest
-version from 2 on that can hold it.
+Version 3 added ``odometry: none`` and ``type: commanded``, and version 4 ``fix``. Version 5 added ``initial_pose``, and
+the ``frame`` and ``child_frame`` of a fix. A map is written in the oldest version from 2 on that can hold it.
 """
 
 AMCL_TOPIC = "amcl_pose"
+MAP_FRAME = "map"
 
 Vector = tuple[float, float, float]
 Antenna = Vector
@@ -90,7 +91,8 @@ class FixSource:
     ``sigma`` and ``heading_sigma`` replace the messages' covariance, and ``heading`` can turn their headings off.
     ``owns_tf`` says whether the source publishes the transform to ``odom``, which is assumed for all but GNSS.
     ``frame`` declares that a frame is the world although it looks like that of the odometry. A TF topic needs both
-    ``frame`` and ``child_frame``, which is the robot's body or its ``odom``.
+    ``frame`` and ``child_frame``, which is the robot's body or its ``odom``. On any other topic, ``child_frame``
+    is the sensor whose pose the messages give.
     """
 
     topic: str
@@ -104,6 +106,11 @@ class FixSource:
     child_frame: str | None = None
 
     @property
+    def looks_like_tf(self) -> bool:
+        """Whether the topic is named like TF, whose type is not known until a publisher or a bag shows it."""
+        return self.topic.rpartition("/")[2] == "tf"
+
+    @property
     def is_held(self) -> bool:
         """Whether the source is silent at rest, as AMCL is, so that its last fix is repeated."""
         return self.topic.endswith(AMCL_TOPIC) if self.hold is None else self.hold
@@ -112,6 +119,14 @@ class FixSource:
     def is_latched(self) -> bool:
         """Whether the publisher is transient local, as AMCL's is. Its first message can then be of any age."""
         return self.topic.endswith(AMCL_TOPIC) if self.latched is None else self.latched
+
+
+@dataclass(frozen=True)
+class InitialPoseSource:
+    """The topic on which an operator sets a robot's pose, as RViz does. ``frame`` is the name of the world frame."""
+
+    topic: str
+    frame: str | None = None
 
 
 @dataclass(frozen=True)
@@ -130,6 +145,7 @@ class Robot:
     time_offset: float = 0.0
     is_tag: bool = False
     fix: FixSource | None = None
+    initial_pose: InitialPoseSource | None = None
 
     @property
     def own_topics(self) -> list[str]:
@@ -212,7 +228,7 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
     found: dict[str, list[str]] = {}
     for name, robot in bag.robots.items():
         sources = ("odometry", robot.odometry), ("ground truth", robot.truth), ("gyro", robot.imu), ("fixes", robot.fix)
-        for what, source in sources:
+        for what, source in (*sources, ("operator's poses", robot.initial_pose)):
             if source is not None:
                 found.setdefault(source.topic, []).append(f"{what} of {name}")
     for reading in bag.readings:
@@ -223,10 +239,7 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
 
 def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
-    is_new = any(r.is_tag or (r.odometry and r.odometry.type == "commanded") for r in bag.robots.values())
-    version = 3 if is_new else 2
-    if any(robot.fix for robot in bag.robots.values()):
-        version = MAP_VERSION
+    version = max(map(_version_for, bag.robots.values()), default=2)
     data: dict[str, Any] = {"version": version} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
     if bag.beacons:
@@ -236,8 +249,17 @@ def map_text(bag: BagMap) -> str:
     return yaml_text(data)
 
 
+def _version_for(robot: Robot) -> int:
+    if robot.initial_pose or (robot.fix and (robot.fix.frame or robot.fix.child_frame)):
+        return 5
+    if robot.fix:
+        return 4
+    return 3 if robot.is_tag or (robot.odometry and robot.odometry.type == "commanded") else 2
+
+
 def _robot(robot: Robot) -> dict[str, Any]:
-    data = {name: _source(getattr(robot, name)) for name in ("odometry", "imu", "truth", "fix") if getattr(robot, name)}
+    names = "odometry", "imu", "truth", "fix", "initial_pose"
+    data = {name: _source(getattr(robot, name)) for name in names if getattr(robot, name)}
     if robot.is_tag:
         data["odometry"] = "none"
     if robot.time_offset:
@@ -249,7 +271,7 @@ def _robot(robot: Robot) -> dict[str, Any]:
     return data
 
 
-def _source(source: PoseSource | ImuSource | FixSource) -> Any:
+def _source(source: PoseSource | ImuSource | FixSource | InitialPoseSource) -> Any:
     keys = {name: list(v) if isinstance(v, tuple) else v for name, v in vars(source).items() if v is not None}
     return source.topic if len(keys) == 1 else keys
 

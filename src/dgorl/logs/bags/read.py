@@ -21,7 +21,7 @@ from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
-from dgorl.logs.bags.robot_fixes import RobotFixes
+from dgorl.logs.bags.robot_fixes import OperatorPoses, RobotFixes
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
@@ -101,7 +101,9 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
         clocks.add_latched(
             stream.name, next((s.name for s in streams if s.is_odometry and s.robot == stream.robot), "")
         )
-    _feed(bag, [*streams, *followers], clocks, account, options.watch)
+    operators = {n: OperatorPoses(bag, bag_map, n, account) for n in robots if bag_map.robots[n].initial_pose}
+    by_arrival = [stream for each in operators.values() for stream in each.streams]
+    _feed(bag, [*streams, *followers, *by_arrival], clocks, account, options.watch)
     measurements: list[Any] = harvest.readings
     if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
         measurements = [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in measurements]
@@ -109,8 +111,10 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
         has_jitter = any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams)
         odometry = list(robot.odometry(has_jitter=has_jitter))
         measurements += (*odometry, *robot.yaw_rates())
+        poses = operators[name].poses(odometry) if name in operators else []
+        measurements += poses
         if name in fixes:
-            measurements += fixes[name].fixes(odometry, Configuration(**load_members(options.config)))
+            measurements += fixes[name].fixes(odometry, Configuration(**load_members(options.config)), poses)
     first = first_odometry(measurements)
     has_only_tags = bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
     if not first and not (has_only_tags and measurements):

@@ -1,15 +1,17 @@
-"""Collects one robot's fixes from a bag."""
+"""Collects one robot's fixes from a bag, including those that an operator has set."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.logs.bags.bag import Bag
-from dgorl.logs.bags.fix_messages import open_fix_reader
+from dgorl.logs.bags.fix_messages import FixReader, open_fix_reader
 from dgorl.logs.bags.harvest import require_topic
+from dgorl.logs.bags.initial_poses import InitialPoseReader
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.robot_motion import Account, Stream, whole_messages
 from dgorl.logs.bags.stamps import seconds
@@ -46,19 +48,22 @@ class RobotFixes:
         self.stream = Stream(f"the fixes of {name} ({source.topic})", source.topic, name, select, self._take)
         self._fixes: list[Fix] = []
 
-    def fixes(self, odometry: Sequence[Movement], configuration: Configuration) -> list[Fix]:
-        """Return the fixes in the world frame, with the repetitions of held ones. Raises LogError."""
+    def fixes(self, odometry: Sequence[Movement], configuration: Configuration, poses: Sequence[Fix]) -> list[Fix]:
+        """Return the fixes in the world frame. Raises LogError.
+
+        A held fix is repeated until the robot moves, or until the next of the operator's ``poses``.
+        """
+        if isinstance(self._reader, FixReader) and (problem := self._reader.missing_mounting):
+            raise self._map.error(self._key, problem)
         if isinstance(self._reader, TfFixReader) and not self._reader.has_pose:
             raise self._map.error(self._key, self._reader.missing_link)
-        fixes = [fix for fix in self._fixes if odometry and fix.stamp >= odometry[0].start - STARTUP_S]
-        if early := len(self._fixes) - len(fixes):
-            self._skipped[f"fix from before the odometry on {self.source.topic}"] += early
+        fixes = _without_early(self._fixes, odometry, self.source.topic, self._skipped)
         if self._reader.is_gnss:
             try:
                 fixes = self._project(fixes, configuration)
             except MeasurementError as error:
                 raise self._map.error(self._key, f"{error}; a bag takes that setting from --config") from error
-        return [*fixes, *_repeat(fixes, odometry)] if self.source.is_held else fixes
+        return [*fixes, *_repeat([*poses, *fixes], odometry)] if self.source.is_held else fixes
 
     def _project(self, fixes: Sequence[Fix], configuration: Configuration) -> list[Fix]:
         """Return GNSS fixes in the world frame, without the outliers. Raises MeasurementError."""
@@ -80,11 +85,53 @@ class RobotFixes:
             self._fixes.append(fix)
 
 
+class OperatorPoses:
+    """Receives the messages of a robot's ``initial_pose`` through ``streams``, which use the recording times.
+
+    A bag lacks that topic if nobody has set a pose. Raises LogError if the topic does not fit the topic map.
+    """
+
+    def __init__(self, bag: Bag, bag_map: BagMap, name: str, account: Account) -> None:
+        source = bag_map.robots[name].initial_pose
+        assert source is not None
+        self.streams: list[Stream] = []
+        self._topic = topic = source.topic
+        self._skipped = account.skipped
+        self._poses: list[Fix] = []
+        if topic not in bag.topics:
+            account.notes.append(f"No operator has set the pose of {name}: the bag lacks {topic}.")
+            return
+        for other, robot in bag_map.robots.items():
+            if other != name and robot.initial_pose and robot.initial_pose.topic == topic:
+                what = f"{topic} also sets the pose of {other}; give each robot its own topic"
+                raise bag_map.error(f"robots.{name}.initial_pose", what)
+        self._reader = InitialPoseReader(bag_map, name, bag.topics[topic].type, account.skipped)
+        whole = whole_messages(bag, topic)
+        self.streams.append(Stream(f"the operator's poses of {name} ({topic})", topic, name, whole, self._take))
+
+    def poses(self, odometry: Sequence[Movement]) -> list[Fix]:
+        """Return the poses that the robot's odometry can continue."""
+        return _without_early(self._poses, odometry, self._topic, self._skipped)
+
+    def _take(self, message: Any, stamp: int) -> None:
+        if pose := self._reader.read(message, stamp):
+            self._poses.append(pose)
+
+
+def _without_early(fixes: Sequence[Fix], odometry: Sequence[Movement], topic: str, skipped: Counter[str]) -> list[Fix]:
+    kept = [fix for fix in fixes if odometry and fix.stamp >= odometry[0].start - STARTUP_S]
+    if early := len(fixes) - len(kept):
+        skipped[f"fix from before the odometry on {topic}"] += early
+    return kept
+
+
 def _repeat(fixes: Sequence[Fix], odometry: Sequence[Movement]) -> Iterator[Fix]:
     repeater = FixRepeater()
     rows: list[Fix | Movement] = [*fixes, *odometry]
     for m in sorted(rows, key=known_at):
-        if isinstance(m, Fix):
+        if isinstance(m, Fix) and m.by_operator:
+            repeater.release(m.stamp)
+        elif isinstance(m, Fix):
             repeater.hold(m)
         elif repeated := repeater.follow(m):
             yield repeated

@@ -46,6 +46,7 @@ class FakeNode:
         self.publishers = publishers
         self.callbacks: dict[str, Callable[[bytes], None]] = {}
         self.advertised: dict[str, str] = {}
+        self.latched: set[str] = set()
         self.published: dict[str, list[Any]] = defaultdict(list)
 
     def deliver(self, topic: str, sent: Any) -> None:
@@ -61,11 +62,15 @@ class FakeNode:
     def definitions(self, message_type: str) -> dict[str, str]:
         return {}
 
-    def subscribe(self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
+    ) -> None:
         self.callbacks[topic] = callback
 
-    def advertise(self, topic: str, message_type: str) -> None:
+    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
         self.advertised[topic] = message_type
+        if latched:
+            self.latched.add(topic)
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         assert topic in self.advertised

@@ -20,7 +20,8 @@ from dgorl.sensing.faults import wrong_fixes
 from tests.support.bags import team
 from tests.support.bags.recorder import odometry
 from tests.unit.live.ros2.test_bridge import TRACKED, TYPES, FakeNode, live_map, report
-from tests.unit.logs.bags.test_tf_fixes import slam, world_pose
+from tests.unit.logs.bags.test_initial_poses import RVIZ, clicked
+from tests.unit.logs.bags.test_tf_fixes import link, slam, world_pose
 
 OWN = OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
 FROM_TF = {"topic": "/tf", "frame": "map", "child_frame": "base_link"}
@@ -96,3 +97,32 @@ def test_a_node_that_still_reads_tf_after_a_reload_publishes_no_transform(tmp_pa
     inputs.poll()
     inputs.use_map(live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
     assert inputs.has_other_localizer
+
+
+@pytest.mark.parametrize(("frame", "is_taken"), [("map", True), ("odom", False)])
+def test_an_operators_pose_is_received_before_any_publisher_is_known(
+    tmp_path: Path, frame: str, is_taken: bool
+) -> None:
+    node = FakeNode({})
+    sent = list[bytes]()
+    topics = live_map(tmp_path, {"r1": {"odometry": "/odom", "initial_pose": "initialpose"}})
+    inputs = Inputs(BridgeSettings("r1", [], topics, now=lambda: 12.0), node, sent.append, subscribe_early=False)
+    inputs.poll()
+    node.deliver("/initialpose", clicked(0, {"header.frame_id": frame}).message)
+    lines = [(line["type"], line["stamp"], line["x"]) for line in map(json.loads, sent)]
+    assert lines == ([("initial_pose", 12.0, 1.0)] if is_taken else [])
+    assert any("fixed frame" in reason for reason in inputs.skipped()) != is_taken
+
+
+def test_the_poses_of_a_sensor_wait_for_its_static_transform(tmp_path: Path) -> None:
+    node = FakeNode({})
+    sent = list[bytes]()
+    topics = live_map(tmp_path, {"r1": {"odometry": "/odom", "fix": {"topic": "/pose", "child_frame": "imu"}}})
+    inputs = Inputs(BridgeSettings("r1", [], topics), node, sent.append, subscribe_early=True)
+    inputs.poll()
+    node.deliver("/pose", clicked(0, RVIZ).message)
+    assert any("no static transform" in reason for reason in inputs.skipped())
+    node.deliver("/tf_static", link(0, "base_link", "imu", (0.4, 0.0, 0.5)).message)
+    node.deliver("/pose", clicked(1, RVIZ).message)
+    (line,) = map(json.loads, sent)
+    assert (*line["antenna"], line["theta"]) == pytest.approx((0.4, 0.0, 0.0))

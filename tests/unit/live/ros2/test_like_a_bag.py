@@ -48,7 +48,9 @@ class Node:
         time = {"builtin_interfaces/msg/Time": "int32 sec\nuint32 nanosec"}
         return {kind: team.DEFINITIONS[kind], **header, **time} if kind in team.DEFINITIONS else {}
 
-    def subscribe(self, topic: str, kind: str, callback: Callable[[bytes], None], latched: bool) -> None:
+    def subscribe(
+        self, topic: str, kind: str, callback: Callable[[bytes], None], latched: bool, reliable: bool
+    ) -> None:
         self.callbacks[topic] = callback
 
 

@@ -96,9 +96,19 @@ def test_a_peers_estimate_of_the_robot_is_no_fix(tmp_path: Path) -> None:
         ("topic: /tf, frame: world, child_frame: base_link", "check `frame`"),
         ("topic: /tf, frame: map, child_frame: ugv1/base_link", "check `child_frame`"),
         (f"{FROM_TF}, owns_tf: false", "its own transform"),
-        ("topic: /ugv1/odom, child_frame: base_link", "only for a TF topic"),
+        ("topic: /ugv1/odom, child_frame: lidar", "no static transform connects `lidar`"),
     ],
 )
 def test_a_wrong_entry_is_refused_with_a_remedy(tmp_path: Path, fix: str, remedy: str) -> None:
     with pytest.raises(LogError, match=f"map.yaml:1: .*{remedy}"):
         read_fixes(tmp_path, slam(), fix)
+
+
+def test_child_frame_names_the_sensor_whose_poses_a_topic_has(tmp_path: Path) -> None:
+    mount = (0.4, 0.1, 1.0)
+    poses = (team.spatial(se2.compose(world_pose(k), mount), names="pose") for k in range(team.COUNT))
+    rows = [team.record("/pose", "geometry_msgs/msg/PoseStamped", k, pose) for k, pose in enumerate(poses)]
+    rows.append(link(0, "base_link", "imu_link", mount, "/tf_static"))
+    fixes = read_fixes(tmp_path, rows, "topic: /pose, child_frame: imu_link, owns_tf: false")
+    assert_true(fixes)
+    assert fixes[0].antenna == pytest.approx(mount[:2])

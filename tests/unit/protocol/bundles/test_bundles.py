@@ -117,7 +117,7 @@ def test_each_fault_has_its_rejection_reason() -> None:
     assert rejected(data, Roster("t", {"r2": KEYS["r2"].public})) == Reason.UNKNOWN
     assert rejected(seal(a_bundle(), KEYS["r2"]).data) == Reason.SIGNATURE
     assert rejected(seal(a_bundle(), UNSIGNED).data) == Reason.SIGNATURE
-    assert rejected(b"\x93\x06" + data[2:]) == Reason.VERSION
+    assert rejected(b"\x93\x07" + data[2:]) == Reason.VERSION
     assert rejected(b"\x9f\x7f") == Reason.VERSION
     assert rejected(b"") == Reason.MALFORMED
 
