@@ -2,12 +2,14 @@
 # The launch file adds robot, team, map and key.
 /**:
   ros__parameters:
-    base_frame: "{robot}/base_link" # TurtleBot 4: base_link
-    odom_frame: "{robot}/odom" # TurtleBot 4: odom
-    tf_topic: /tf # TurtleBot 4: tf, which is relative to the namespace
+    localizer: false # true changes the defaults of the empty values to Nav2's names
+    base_frame: "" # {robot}/base_link; TurtleBot 4: base_link
+    odom_frame: "" # {robot}/odom; TurtleBot 4: odom
+    tf_topic: "" # /tf; TurtleBot 4: tf, which is relative to the namespace
     tf: false
     team_tf: false
-    team_frame: team
+    team_frame: "" # team
+    transform_tolerance: "" # seconds; two updates
     peer_radius: 0.3 # meters
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second

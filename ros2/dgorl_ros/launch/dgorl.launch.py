@@ -18,12 +18,14 @@ REQUIRED = {
 }
 OPTIONAL = {
     "key": "This robot's signing key.",
-    "base_frame": "The body frame (default: ROBOT/base_link).",
-    "odom_frame": "The odometry frame (default: ROBOT/odom).",
-    "team_frame": "The team frame (default: team).",
-    "tf_topic": "The TF topic (default: /tf).",
+    "base_frame": "The body frame (default: ROBOT/base_link, or base_link for a localizer).",
+    "odom_frame": "The odometry frame (default: ROBOT/odom, or odom for a localizer).",
+    "team_frame": "The team frame (default: team, or map for a localizer).",
+    "tf_topic": "The TF topic (default: /tf, or tf in the namespace for a localizer).",
+    "transform_tolerance": "How many seconds ahead the transform to odom is dated.",
 }
 SWITCHES = {
+    "localizer": "Take AMCL's place for Nav2 (true or false).",
     "tf": "Publish transforms to the peers' odom frames (true or false).",
     "team_tf": "Publish the transform from the team frame to odom (true or false).",
     "use_sim_time": "Take the time from /clock (true or false).",
@@ -50,6 +52,8 @@ def create_nodes(context: LaunchContext) -> list[Node]:
     ]
     if arguments["rviz"].lower() == "true":
         frame = (arguments["base_frame"] or "{robot}/base_link").replace("{robot}", arguments["robot"])
+        if parameters.get("localizer"):  # RViz sends initial poses in its fixed frame.
+            frame = arguments["team_frame"] or "map"
         nodes.append(
             Node(
                 package="rviz2",

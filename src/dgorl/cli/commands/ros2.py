@@ -6,6 +6,7 @@ After --ros-args, each option can also be given as a ROS parameter, with undersc
 Examples:
   dgorl ros2 --robot r1 --team team.yaml --key r1.key --map map.yaml
   dgorl ros2 --robot r1 --team team.yaml --map map.yaml --local tcp/127.0.0.1:7448
+  dgorl ros2 --robot r2 --team team.yaml --map map.yaml --localizer
 """
 
 from __future__ import annotations
@@ -29,19 +30,23 @@ from dgorl.live.agent.json_logs import log_to_stderr
 
 if TYPE_CHECKING:
     from dgorl.live.ros2.middleware import Node
-    from dgorl.live.ros2.settings import BridgeSettings
+    from dgorl.live.ros2.settings import BridgeSettings, Frames
     from dgorl.live.ros2.sim_clock import SimClock
     from dgorl.logs.bags.mapping import BagMap
 
 STOP_POLL_PERIOD_S = 0.05
 CLOCK_WARNING_PERIOD_S = 5.0
 LARGEST_PEER_RADIUS_M = 2.0
+TOLERANCES_S = (0.05, 5.0)
+"""The limits of --transform-tolerance. TF keeps 10 s, counted back from the newest date."""
 FRAME_NAME = re.compile(r"[^/\s{}][^\s{}]*")
 """TF refuses a leading slash, and a placeholder would give each robot another name."""
 NODE_OPTIONS = ("namespace", "domain", "middleware", "ros_python")
 """These options are needed to create the node, so they cannot be ROS parameters."""
 
 log = logging.getLogger("dgorl.ros2")
+
+Frame = Annotated[Optional[str], arg(metavar="FRAME", help_behavior_hint="")]  # noqa: UP045
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,16 +63,20 @@ class Options(RobotOptions):
     """The namespace of the node and of relative topic names."""
     tf: bool = False
     """Publish transforms to the peers' odom frames. Use on one robot per TF tree."""
-    tf_topic: Annotated[str, arg(metavar="TOPIC")] = "/tf"
-    """The TF topic. Use `tf` for a namespaced one."""
-    base_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/base_link"
-    """The name of a robot's body frame."""
-    odom_frame: Annotated[str, arg(metavar="FRAME")] = "{robot}/odom"
-    """The name of a robot's odometry frame."""
+    tf_topic: Annotated[Optional[str], arg(metavar="TOPIC", help_behavior_hint="")] = None  # noqa: UP045
+    """The TF topic (default: /tf, or with --localizer `tf`, which is in the namespace)."""
+    base_frame: Frame = None
+    """The name of a robot's body frame (default: {robot}/base_link, or base_link with --localizer)."""
+    odom_frame: Frame = None
+    """The name of a robot's odometry frame (default: {robot}/odom, or odom with --localizer)."""
     team_tf: bool = False
     """Publish the transform from the team frame to this robot's odom frame, unless its `fix` topic's node does."""
-    team_frame: Annotated[str, arg(metavar="FRAME")] = "team"
-    """The name of the team frame."""
+    team_frame: Frame = None
+    """The name of the team frame (default: team, or map with --localizer)."""
+    localizer: bool = False
+    """Take AMCL's place for Nav2: read initialpose, and publish amcl_pose and a transform to odom that never stops."""
+    transform_tolerance: Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint="")] = None  # noqa: UP045
+    """How far ahead the transform to odom is dated (default: two updates, or 1 with --localizer)."""
     peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
     """The radius of a peer as an obstacle."""
     use_sim_time: bool = False
@@ -140,8 +149,8 @@ def _apply_parameters(options: Options, node: Node) -> Options:
 def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.estimator.sensors.odometry import motion_settings
     from dgorl.live.agent.announcer import reference_of
-    from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve
-    from dgorl.live.ros2.settings import BridgeSettings, Frames, check_ros_names
+    from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve, with_initial_pose
+    from dgorl.live.ros2.settings import BridgeSettings, check_ros_names
     from dgorl.logs.bags.antennas import with_configured_antennas
     from dgorl.measurements import WORLD
     from dgorl.sensing.radio import antennas_of
@@ -150,24 +159,25 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         raise ConfigurationError("--use-sim-time needs the agent in this process. Leave out --local.")
     if options.local is not None and options.predict_rate:
         raise ConfigurationError("with --local, give --predict-rate to `dgorl agent`, which makes the predictions")
-    if not ABSOLUTE_NAME.fullmatch(resolve(options.tf_topic, options.namespace)):
-        raise ConfigurationError(f"--tf-topic must be a topic name such as /tf, got {options.tf_topic!r}")
+    tf_topic = options.tf_topic
+    if tf_topic is None:
+        tf_topic = "tf" if options.localizer else "/tf"
+    if not ABSOLUTE_NAME.fullmatch(resolve(tf_topic, options.namespace)):
+        raise ConfigurationError(f"--tf-topic must be a topic name such as /tf, got {tf_topic!r}")
+    team_tf = options.team_tf or options.localizer
+    flag = "--localizer" if options.localizer else "--team-tf"
+    _check_tolerance(options)
     if not 0 <= (radius := options.peer_radius) <= LARGEST_PEER_RADIUS_M:
         raise ConfigurationError(f"--peer-radius must be from 0 to {LARGEST_PEER_RADIUS_M:g} meters, got {radius:g}")
-    frames = Frames(options.base_frame, options.odom_frame, options.team_frame)
-    if not FRAME_NAME.fullmatch(frames.team) or frames.team in (
-        frames.base_of(options.robot),
-        frames.odom_of(options.robot),
-    ):
-        raise ConfigurationError(
-            f"--team-frame must name a new frame that all robots share, such as team or map, got {frames.team!r}"
-        )
+    frames = _choose_frames(options)
 
     def read_map() -> BagMap:
         team = team_of(options.team, options.robot)
         beacons, tags = team.configuration.beacons, sorted(team.configuration.tags)
         names = list(dict.fromkeys([*team.roster.members, options.robot]))
         bag_map = read_live_map(options.map, options.robot, names, options.namespace, beacons, tags)
+        if options.localizer:
+            bag_map = with_initial_pose(bag_map, options.robot, options.namespace)
         return with_configured_antennas(bag_map, team.configuration)
 
     team = team_of(options.team, options.robot)
@@ -176,12 +186,13 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     check_ros_names(robots)
     docks = team.configuration.docks
     check_ros_names(docks)
-    if anchors is not None and (options.tf or options.team_tf):
-        raise ConfigurationError(f"--tf and --team-tf need odometry, which {options.robot} lacks. Leave them out.")
+    if anchors is not None and (options.tf or team_tf):
+        raise ConfigurationError(f"--tf and {flag} need odometry, which {options.robot} lacks. Leave them out.")
     bag_map = read_map()
-    if options.team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:
-        problem = "--team-tf needs the odometry's poses, but `v` reads only its twist. Remove `v` and `omega`"
-        raise bag_map.error(f"robots.{options.robot}.odometry", f"{problem}, or leave out --team-tf")
+    if team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:
+        problem = f"{flag} needs the odometry's poses, but `v` reads only its twist. Remove `v` and `omega`"
+        raise bag_map.error(f"robots.{options.robot}.odometry", f"{problem}, or leave out {flag}")
+    has_source = any(each.fix or each.initial_pose for each in bag_map.robots.values())
     return BridgeSettings(
         robot=options.robot,
         peers=tags if anchors is not None else [robot for robot in robots if robot not in (options.robot, WORLD)],
@@ -189,20 +200,45 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         namespace=options.namespace,
         msgs=options.msgs,
         tf=options.tf,
-        tf_topic=options.tf_topic,
+        tf_topic=tf_topic,
         frames=frames,
         reload_map=read_map,
         antennas=tuple(antennas_of(team.configuration, options.robot).values()),
-        team_tf=options.team_tf,
+        team_tf=team_tf,
         period=team.configuration.period,
         is_reference=reference_of(team) == options.robot,
         peer_radius=radius,
         motion=motion_settings(team.configuration, options.robot),
         anchors=anchors,
         docks=tuple(docks),
-        expects_fixes=bool(docks or team.configuration.origin)
-        or any(each.fix or each.initial_pose for each in bag_map.robots.values()),
+        expects_fixes=bool(docks or team.configuration.origin) or has_source,
+        is_localizer=options.localizer,
+        tolerance=options.transform_tolerance,
     )
+
+
+def _check_tolerance(options: Options) -> None:
+    if (tolerance := options.transform_tolerance) is None:
+        return
+    least, most = TOLERANCES_S
+    if not least <= tolerance <= most:
+        raise ConfigurationError(f"--transform-tolerance must be from {least:g} to {most:g} seconds, got {tolerance:g}")
+    if not (options.team_tf or options.localizer):
+        raise ConfigurationError("--transform-tolerance must come with --localizer or --team-tf. Add one of them.")
+
+
+def _choose_frames(options: Options) -> Frames:
+    from dgorl.live.ros2.settings import NAV2_FRAMES, Frames
+
+    given = {"base": options.base_frame, "odom": options.odom_frame, "team": options.team_frame}
+    defaults = NAV2_FRAMES if options.localizer else Frames()
+    frames = replace(defaults, **{key: name for key, name in given.items() if name is not None})
+    own = frames.base_of(options.robot), frames.odom_of(options.robot)
+    if not FRAME_NAME.fullmatch(frames.team) or frames.team in own:
+        raise ConfigurationError(
+            f"--team-frame must name a new frame that all robots share, such as team or map, got {frames.team!r}"
+        )
+    return frames
 
 
 def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:

@@ -48,6 +48,8 @@ class Options:
     """Speed of r1."""
     amcl: bool = False
     """Let r1 publish its pose in a map and the transform to its odom frame, as AMCL does."""
+    amcl_lost: bool = False
+    """As --amcl, but start at the origin of the map, until /r1/initialpose sets the pose."""
     port: Annotated[int, arg(metavar="PORT")] = 7451
     """The first of the agents' ports on loopback."""
     seed: Annotated[int, arg(metavar="N")] = 0
@@ -61,11 +63,13 @@ class Options:
 def main(options: Options) -> None:
     """Run the simulation until SIGTERM or SIGINT. Raises DgorlError for invalid options, or if ROS 2 fails."""
     from dgorl.live.ros2.middleware import NodeSettings, check_domain, open_node  # Importing late keeps --help fast.
+    from dgorl.live.ros2.simulated_amcl import SimulatedAmcl
     from dgorl.live.ros2.simulated_team import LEADER, SimulatedTeam, starts_of, team_file, topic_map
     from dgorl.simulation.closed_loop import ClosedLoop
 
     _check(options)
     loop = ClosedLoop(starts_of(options.robots), seed=options.seed)
+    amcl = SimulatedAmcl(loop.seed, is_lost=options.amcl_lost) if options.amcl or options.amcl_lost else None
     domains = options.domains or (ros_domain(None),)
     for domain in domains:
         check_domain(domain)
@@ -76,7 +80,7 @@ def main(options: Options) -> None:
             settings = NodeSettings(f"dgorl_simulation_{domain}", "/", domain, options.middleware, options.ros_python)
             nodes[domain] = stack.enter_context(closing(open_node(settings)[1]))
         with output_folder(options.out, "ros2sim") as folder:
-            topics = topic_map(loop, has_amcl=options.amcl)
+            topics = topic_map(loop, has_amcl=amcl is not None)
             for name, contents in (("map.yaml", topics), ("team.yaml", team_file(loop, options.port))):
                 (folder / name).write_text(yaml.safe_dump(contents, sort_keys=False), encoding="utf-8")
         places = ", ".join(f"{name} in domain {domain}" for name, domain in domain_of.items())
@@ -87,7 +91,7 @@ def main(options: Options) -> None:
                 loop,
                 {name: nodes[domain] for name, domain in domain_of.items()},
                 options.leader_speed,
-                has_amcl=options.amcl,
+                amcl=amcl,
             )
             due = time.monotonic()
             for seconds, truth in team.run():

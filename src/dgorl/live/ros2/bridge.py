@@ -17,6 +17,7 @@ from dgorl.errors import DgorlError
 from dgorl.live.agent.sensor_lines import Carried, dock_line, line_of
 from dgorl.live.ros2 import sim_clock
 from dgorl.live.ros2.inputs import Inputs
+from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings, ros_name
@@ -51,10 +52,12 @@ class Bridge:
         def report_moved(_: bytes) -> None:
             log.info("the service `moved` was called, so the robot is relocalized")
             self._outputs.lost_peers.clear()  # Their places were relative to where this robot stood.
+            self._note_kidnapping()
             send_line(line_of(Moved(settings.now())))
 
         def report_carried(_: bytes) -> None:
             log.info("the service `carried` was called, so the odometry is ignored until `moved` is called")
+            self._note_kidnapping()
             send_line(line_of(Carried(settings.now())))
 
         def report_docked(dock: str, _: bytes) -> None:
@@ -76,7 +79,10 @@ class Bridge:
         self._resets: deque[tuple[float, float]] = deque(maxlen=QUEUE_LENGTH)
         self._has_output = threading.Event()
         self._inputs.on_reset = self._note_reset
-        self._threads = [threading.Thread(target=run, daemon=True) for run in (self._discover, self._publish)]
+        loops: list[Callable[[], None]] = [self._discover, self._publish]
+        if self._outputs.map_outputs is not None:
+            loops.append(partial(self._renew_transform, self._outputs.map_outputs))
+        self._threads = [threading.Thread(target=run, daemon=True) for run in loops]
         for thread in self._threads:
             thread.start()
 
@@ -110,6 +116,17 @@ class Bridge:
         self._resets.append((before, after))
         self._has_output.set()
 
+    def _note_kidnapping(self) -> None:
+        if self._outputs.map_outputs is not None:
+            self._outputs.map_outputs.note_kidnapping()
+
+    def _renew_transform(self, outputs: MapOutputs) -> None:
+        while not self._closed.wait(outputs.interval):
+            try:
+                outputs.publish_due()
+            except RuntimeError as error:
+                log.error("cannot publish the transform", extra={"fields": {"why": str(error)}})
+
     def _discover(self) -> None:
         while not self._closed.is_set():
             try:
@@ -129,7 +146,7 @@ class Bridge:
         while self._resets or self._reports or not self._closed.is_set():
             try:
                 if self._resets:
-                    self._outputs.correct_team_transform(*self._resets.popleft())
+                    self._outputs.team_transform.correct(*self._resets.popleft())
                 elif self._reports:
                     self._outputs.publish_estimate(self._reports.popleft())
                 elif self._predictions:

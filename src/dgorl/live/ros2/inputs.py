@@ -18,7 +18,7 @@ from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS, expected_topics, is_own_topic, likely_odometry_type
 from dgorl.live.ros2.middleware import Node
-from dgorl.live.ros2.odometry_frames import OdometryHistory
+from dgorl.live.ros2.odometry_frames import OdometryHistory, Travel
 from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
@@ -168,6 +168,11 @@ class Inputs:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
+
+    def own_travel(self, since: float) -> Travel | None:
+        """Return how this robot has moved in its ``odom`` frame since a time in seconds, or None without odometry."""
+        history = self._histories.get(self._settings.robot)
+        return None if history is None else history.travel_since(since)
 
     @property
     def _operator_topic(self) -> str | None:

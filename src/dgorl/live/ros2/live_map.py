@@ -16,7 +16,7 @@ from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import nearest, quoted
 from dgorl.logs.bags.initial_poses import INITIAL_POSE
 from dgorl.logs.bags.map_file import read_map
-from dgorl.logs.bags.mapping import SECTIONS, BagMap, MeasurementRule, PoseSource, Robot
+from dgorl.logs.bags.mapping import SECTIONS, BagMap, InitialPoseSource, MeasurementRule, PoseSource, Robot
 from dgorl.logs.bags.message_types import FIXES
 from dgorl.logs.bags.readings import RadioNames
 from dgorl.measurements import WORLD
@@ -25,6 +25,7 @@ ABSOLUTE_NAME = re.compile(r"(/[A-Za-z_]\w*)+", re.ASCII)
 
 MOST_EXPECTED_TOPICS = 1000
 
+INITIAL_POSE_TOPIC = "initialpose"
 IMU = "sensor_msgs/msg/Imu"
 TRANSFORMS = "tf2_msgs/msg/TFMessage"
 
@@ -78,6 +79,13 @@ def read_live_map(
     robots = {name: replace(resolved(bag_map.robots.get(name, Robot())), is_tag=name in tags) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
     return replace(bag_map, robots=robots, readings=readings, beacons=dict.fromkeys(beacons))
+
+
+def with_initial_pose(bag_map: BagMap, robot: str, namespace: str) -> BagMap:
+    """Return the topic map in which a robot reads AMCL's topic of initial poses, unless it names another one."""
+    entry = bag_map.robots[robot]
+    source = entry.initial_pose or InitialPoseSource(resolve(INITIAL_POSE_TOPIC, namespace))
+    return replace(bag_map, robots={**bag_map.robots, robot: replace(entry, initial_pose=source)})
 
 
 def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:

@@ -65,7 +65,12 @@ def peer_pose(stamped: Message, peer: Peer) -> Message | None:
     """Return a peer's pose with the header ``stamped``, or None if the peer is not located."""
     if peer.status not in LOCATED or peer.pose is None or peer.covariance is None:
         return None
-    return {"header": stamped, "pose": _with_covariance(peer.pose, peer.covariance)}
+    return stamped_pose(stamped, peer.pose, peer.covariance)
+
+
+def stamped_pose(stamped: Message, pose: Sequence[float], upper: Sequence[float]) -> Message:
+    """Return a geometry_msgs/PoseWithCovarianceStamped for a planar pose and the upper triangle of its covariance."""
+    return {"header": stamped, "pose": _with_covariance(pose, upper)}
 
 
 def odometry(
@@ -105,8 +110,8 @@ def for_autopilot(message: Message) -> Message:
     return message | {name: without_unknown_axes(message[name]) for name in ("pose", "twist")}
 
 
-def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> list[float]:
-    """Return the 6 × 6 covariance of a robot's own twist (vx, vy, omega), from the noise rates of its odometry."""
+def noise_rates(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> tuple[float, float, float]:
+    """Return the variances of x, y and the heading that a second of odometry adds at a twist (vx, vy, omega)."""
     speed, turn, floor = hypot(*twist[:2]), abs(twist[2]), motion.position_per_second**2
     if has_gyro:
         heading = motion.gyro_per_second**2 + motion.gyro_per_radian**2 * turn
@@ -114,7 +119,12 @@ def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) 
         heading = (
             motion.heading_per_second**2 + motion.heading_per_radian**2 * turn + motion.heading_per_metre**2 * speed
         )
-    rates = floor + motion.forward_per_metre**2 * speed, floor + motion.lateral_per_metre**2 * speed, heading
+    return floor + motion.forward_per_metre**2 * speed, floor + motion.lateral_per_metre**2 * speed, heading
+
+
+def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) -> list[float]:
+    """Return the 6 × 6 covariance of a robot's own twist (vx, vy, omega), from the noise rates of its odometry."""
+    rates = noise_rates(twist, motion, has_gyro=has_gyro)
     x, y, yaw = (
         rate / TWIST_SPAN_S + (TWIST_SCALE_SIGMA * value) ** 2 for rate, value in zip(rates, twist, strict=True)
     )
@@ -218,6 +228,17 @@ def status(
         for fault in (*report.faults, *faults)
     ]
     return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
+
+
+def status_entry(name: str, robot: str, level: int, text: str, **values: object) -> Message:
+    """Return a diagnostic_msgs/DiagnosticStatus about a robot."""
+    return {
+        "level": level,
+        "name": name,
+        "message": printable(text),
+        "hardware_id": robot,
+        "values": _key_values(**values),
+    }
 
 
 def _sensor_name(fault: SensorFault) -> str:

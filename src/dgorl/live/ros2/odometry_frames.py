@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import replace
 from math import hypot, isfinite, remainder, tau
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -28,6 +28,16 @@ LARGEST_GAP_S = 0.5
 """The pose at a given time is unknown if no odometry message lies within this many seconds of that time."""
 RESET_FACTOR, LEAST_RESET = 5.0, 0.25
 """A pose has been reset if it exceeds the limits by this factor, as in the estimator, and by this many m or rad."""
+CLOCK_STEP_S = 5.0
+"""If a timestamp is this much older than the previous one, the clock has been set back."""
+
+
+class Travel(NamedTuple):
+    """A robot's poses (3,) in ``odom`` at an earlier time, if that is known, and at ``end`` seconds."""
+
+    T_odom_start: Array | None
+    T_odom_end: Array
+    end: float
 
 
 class OdometryHistory:
@@ -65,6 +75,8 @@ class OdometryHistory:
             if ready is None or geometry is None:
                 continue
             x, y, yaw = geometry.base_poses(ready[1])[-1].tolist()
+            if self._poses and stamp_ns * 1e-9 < self._poses[-1][0] - CLOCK_STEP_S:
+                self._poses.clear()
             if not isfinite(x + y + yaw):  # Tracking was lost, so later poses may be in another frame.
                 self._poses.clear()
             elif not self._poses or stamp_ns * 1e-9 > self._poses[-1][0]:
@@ -88,10 +100,18 @@ class OdometryHistory:
 
     def pose_at(self, stamp: float) -> Array | None:
         """Return the interpolated pose (x, y, yaw) at a time in seconds, or None if it is unknown."""
+        return _look_up(np.array(self._poses.copy()), stamp)
+
+    def travel_since(self, stamp: float) -> Travel | None:
+        """Return the poses at a time in seconds and at the newest message, or None without any. No reset parts them."""
         rows = np.array(self._poses.copy())
-        if not len(rows) or np.abs(rows[:, 0] - stamp).min() > LARGEST_GAP_S:
-            return None
-        return _interpolate(rows, stamp)
+        return Travel(_look_up(rows, stamp), rows[-1, 1:], float(rows[-1, 0])) if len(rows) else None
+
+
+def _look_up(rows: Array, stamp: float) -> Array | None:
+    if not len(rows) or np.abs(rows[:, 0] - stamp).min() > LARGEST_GAP_S:
+        return None
+    return _interpolate(rows, stamp)
 
 
 def _interpolate(rows: Array, stamp: float) -> Array:

@@ -2,26 +2,23 @@
 
 from __future__ import annotations
 
-import logging
-from collections import deque
-from collections.abc import Iterable
 from math import inf
-from typing import NamedTuple
 
+import numpy as np
 from msgspec.structs import replace
 
-from dgorl import se2
 from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
 from dgorl.live.ros2.lost_peers import LostPeers
+from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.middleware import Node
-from dgorl.live.ros2.odometry_frames import peer_odom_frame
+from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.telemetry.report import OwnPose, Peer, Pose, Prediction, Report, estimates_of, without_expired
+from dgorl.live.ros2.team_transform import TeamTransform, place
+from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report, estimates_of, without_expired
 from dgorl.measurements import WORLD
-from dgorl.se2 import Array
 
 ROBOT_TOPICS = {
     "status": messages.STATUS,
@@ -33,23 +30,6 @@ ROBOT_TOPICS = {
     "clearing": obstacles.CLOUD,
 }
 PEER_TOPICS = {"pose": messages.POSE, "predicted_pose": messages.POSE, "velocity": messages.VELOCITY}
-CLOCK_STEP_S = 5.0
-"""If an estimate is this much older than the last prediction, the clock has been set back."""
-TF_VALID_PERIODS = 2
-"""The transform from the team frame is dated this many updates ahead, as by AMCL, so that TF covers the present."""
-TF_MARGIN_S = 1e-5
-"""A transform's date is twice this much later still, so that no round timestamp lies within this margin of it."""
-
-log = logging.getLogger("dgorl.ros2")
-
-
-class _TeamTransform(NamedTuple):
-    """A published transform ``T_team_odom`` with its ``date``, and the robot's pose at ``stamp`` that it came from."""
-
-    date: float
-    T_team_odom: Pose
-    stamp: float
-    T_team_ego: Pose
 
 
 class Outputs:
@@ -61,24 +41,27 @@ class Outputs:
         self._frame = settings.frames.team if settings.is_among_anchors else settings.frames.base_of(settings.robot)
         self._odometry_stamp = -inf
         self._tf_topic = resolve(settings.tf_topic, settings.namespace)
-        self._has_explained_tf = False
         self._peers: list[str] = []
         self._ros_names: set[str] = set()
         self.lost_peers = LostPeers()
-        self._team_transforms: deque[_TeamTransform] = deque(maxlen=4 * TF_VALID_PERIODS)
+        self.team_transform = TeamTransform(settings, node, inputs)
         for name, message_type in ROBOT_TOPICS.items():
             node.advertise(self.prefix + name, message_type)
         for peer in settings.peers:
             self._add_peer(peer)
         if settings.tf or settings.team_tf:
             node.advertise(self._tf_topic, TRANSFORMS)
+        self.map_outputs: MapOutputs | None = None
+        if settings.is_localizer:
+            self.map_outputs = MapOutputs(settings, node, inputs, self.team_transform, self.prefix + "status")
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
-        report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
-        report = without_expired(report, self._settings.now())
         if self._is_provisional(report.team_pose):
             report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
+        further_entries = [] if self.map_outputs is None else [self.map_outputs.take(report)]
+        report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
+        report = without_expired(report, self._settings.now())
         header = messages.header(report.stamp, self._frame)
         self._publish_maneuver(report)
         for name, peer in report.peers.items():
@@ -91,22 +74,8 @@ class Outputs:
             self._publish_obstacles(header, report)
         self._node.publish(self.prefix + "markers", messages.markers(header, report, self._settings.anchors))
         status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), self.lost_peers.names)
+        status["status"] += further_entries
         self._node.publish(self.prefix + "status", status)
-
-    def correct_team_transform(self, before: float, after: float) -> None:
-        """Move the transform from the team frame to the new origin of ``odom``, which was reset between two times.
-
-        TF cannot withdraw the transforms that were dated ahead. It interpolates between neighbors, so two corrected
-        transforms closely enclose each of them.
-        """
-        if not (dates := [each.date for each in self._team_transforms if each.date > after]):
-            return
-        last = self._team_transforms[-1]
-        if (T_odom_ego := self._inputs.odometry_pose(self._settings.robot, last.stamp)) is not None:
-            corrected = _transform_to_odom(last.T_team_ego, T_odom_ego)
-            stamps = [after, *(date + side * TF_MARGIN_S for date in dates for side in (-1, 1))]
-            self._publish_team_transforms([(before, last.T_team_odom), *((stamp, corrected) for stamp in stamps)])
-            self._team_transforms[-1] = last._replace(T_team_odom=corrected)
 
     def publish_prediction(self, prediction: Prediction) -> None:
         """Publish the predicted pose of each located peer and of this robot, and its suggested motion."""
@@ -144,15 +113,10 @@ class Outputs:
         if own is None:
             return
         self._publish_team_odometry(report)
-        if settings.team_tf and self._inputs.has_other_localizer:
-            if not self._has_explained_tf:
-                log.info("the transform to odom is left to the source of the fixes; `owns_tf: false` changes that")
-            self._has_explained_tf = True
-        elif settings.team_tf and (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
-            date = report.updated + TF_VALID_PERIODS * settings.period + 2 * TF_MARGIN_S
-            T_team_odom = _transform_to_odom(own.pose, T_odom_ego)
-            self._team_transforms.append(_TeamTransform(date, T_team_odom, report.stamp, own.pose))
-            self._publish_team_transforms([(date, T_team_odom)])
+        if not settings.team_tf or settings.is_localizer or not self.team_transform.claim():
+            return
+        if (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
+            self.team_transform.publish(place(np.array(own.pose), T_odom_ego, report.stamp), report.updated)
 
     def _publish_team_odometry(self, line: Report | Prediction) -> None:
         """Publish the robot's pose in the team frame, unless a prediction has already described a later time."""
@@ -171,13 +135,6 @@ class Outputs:
         odometry["twist"]["covariance"] = messages.with_unknown_axes(covariance, unknown)
         self._node.publish(self.prefix + "team_odometry", odometry)
         self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry))
-
-    def _publish_team_transforms(self, poses: Iterable[tuple[float, Pose]]) -> None:
-        """Publish values of ``T_team_odom``, each with its time in seconds."""
-        frames = self._settings.frames
-        odom = frames.odom_of(self._settings.robot)
-        transforms = [messages.transform(messages.header(stamp, frames.team), odom, pose) for stamp, pose in poses]
-        self._node.publish(self._tf_topic, {"transforms": transforms})
 
     def _publish_obstacles(self, header: messages.Message, report: Report) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
@@ -216,8 +173,3 @@ class Outputs:
                     pose = peer_odom_frame(T_odom_ego, peer.pose, T_peerodom_peer)
                     transforms.append(messages.transform(header, frames.peer_odom_of(name), pose))
         return transforms
-
-
-def _transform_to_odom(T_team_ego: Pose, T_odom_ego: Array) -> Pose:
-    x, y, yaw = se2.compose(T_team_ego, se2.inverse(T_odom_ego)).tolist()
-    return x, y, yaw

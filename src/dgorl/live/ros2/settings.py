@@ -11,10 +11,14 @@ from pathlib import Path
 from dgorl.configuration import Motion, Place
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2.live_map import resolve
-from dgorl.logs.bags.mapping import BagMap
+from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
 from dgorl.measurements import WORLD
 
 PLACEHOLDER = "{robot}"
+TF_VALID_PERIODS = 2
+"""By default, the transform from the team frame is dated this many updates ahead."""
+AMCL_TOLERANCE_S = 1.0
+"""By default, AMCL dates its transform this far ahead, and so does a node that takes its place."""
 
 
 @dataclass(frozen=True)
@@ -39,6 +43,9 @@ class Frames:
         If the template has no ``{robot}``, the peer's name is put in front to make the frame unique.
         """
         return self.odom_of(peer) if PLACEHOLDER in self.odom else f"{peer}/{self.odom}"
+
+
+NAV2_FRAMES = Frames("base_link", "odom", MAP_FRAME)
 
 
 @dataclass(frozen=True)
@@ -78,6 +85,15 @@ class BridgeSettings:
     docks: Collection[str] = ()
     expects_fixes: bool = False
     """Whether fixes will give the team frame. Poses in the reference's ``odom`` frame must then not pass for those."""
+    is_localizer: bool = False
+    """Whether the node takes AMCL's place, so that its transform never stops. This needs ``team_tf``."""
+    tolerance: float | None = None
+    """The user's choice of ``transform_tolerance``."""
+
+    @property
+    def transform_tolerance(self) -> float:
+        """How many seconds ahead the transform from the team frame is dated."""
+        return self.tolerance or (AMCL_TOLERANCE_S if self.is_localizer else TF_VALID_PERIODS * self.period)
 
     @property
     def is_among_anchors(self) -> bool:

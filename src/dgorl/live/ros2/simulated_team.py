@@ -16,8 +16,9 @@ from dgorl.live.ros2 import messages, sim_clock
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS
 from dgorl.live.ros2.middleware import Node
-from dgorl.live.ros2.settings import Frames
-from dgorl.live.ros2.simulated_amcl import MAP_FRAME, SimulatedAmcl
+from dgorl.live.ros2.settings import AMCL_TOLERANCE_S, Frames
+from dgorl.live.ros2.simulated_amcl import SimulatedAmcl
+from dgorl.logs.bags.mapping import MAP_FRAME
 from dgorl.measurements import WORLD, Displacement, Movement, Range
 from dgorl.se2 import Array
 from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
@@ -25,8 +26,7 @@ from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
 RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
 LEADER = "r1"
 AMCL_POSE = f"/{LEADER}/amcl_pose"
-AMCL_TOLERANCE_S = 1.0
-"""AMCL dates its transform this far ahead."""
+INITIAL_POSE = "/{robot}/initialpose"
 COMMAND_TIMEOUT_S = 0.5
 """A robot stops when its last command is this old, as real drivers do."""
 MANEUVER_TIMEOUT_S = 0.8
@@ -57,7 +57,9 @@ def topic_map(loop: ClosedLoop, *, has_amcl: bool = False) -> dict[str, Any]:
     """Return the contents of the map of the topics that the simulated robots publish."""
     robots: dict[str, Any] = {name: {"odometry": f"/{name}/odom", "truth": f"/{name}/truth"} for name in loop.starts}
     if has_amcl:
-        robots[LEADER]["fix"] = {"topic": AMCL_POSE, "latched": False}
+        robots[LEADER]["fix"] = AMCL_POSE
+        for name, robot in robots.items():
+            robot["initial_pose"] = INITIAL_POSE.format(robot=name)
     return {"robots": robots, "ranges": {"/{from}/uwb/{to}": {"value": "range", "sigma": loop.range_sigma}}}
 
 
@@ -69,14 +71,14 @@ class SimulatedTeam:
     """
 
     def __init__(
-        self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float, *, has_amcl: bool = False
+        self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float, *, amcl: SimulatedAmcl | None = None
     ) -> None:
         self._loop, self._robots, self._nodes = loop, SimulatedRobots(loop), nodes
         self._leader_speed, self._now = leader_speed, 0.0
         self._odometry = {name: np.zeros(3) for name in nodes}
         self._commands: dict[str, tuple[float, tuple[float, float]]] = {}
         self._maneuver = -inf, (0.0, 0.0)
-        self._layouts = {kind: MessageTypes().layouts(kind)[0] for kind in (TWIST, messages.VELOCITY)}
+        self._layouts = {kind: MessageTypes().layouts(kind)[0] for kind in (TWIST, messages.VELOCITY, messages.POSE)}
         for node in set(nodes.values()):
             node.advertise(sim_clock.TOPIC, sim_clock.TYPE)
         self._has_tf = False
@@ -90,9 +92,11 @@ class SimulatedTeam:
             for peer in sorted(nodes.keys() - {name}):
                 node.advertise(f"/{name}/uwb/{peer}", RANGE)
             node.subscribe(f"/{name}/cmd_vel", TWIST, partial(self._take_command, name), False)
-        self._amcl = SimulatedAmcl(loop.seed) if has_amcl else None
-        if has_amcl:
-            nodes[LEADER].advertise(AMCL_POSE, messages.POSE)
+        self._amcl = amcl
+        if amcl is not None:
+            nodes[LEADER].advertise(AMCL_POSE, messages.POSE, latched=True)
+            take = partial(self._take_initial_pose, amcl)
+            nodes[LEADER].subscribe(INITIAL_POSE.format(robot=LEADER), messages.POSE, take, False, reliable=True)
         nodes[LEADER].subscribe(f"/dgorl/{LEADER}/maneuver", messages.VELOCITY, self._take_maneuver, False)
 
     def run(self) -> Iterator[tuple[float, Mapping[str, Array]]]:
@@ -122,6 +126,10 @@ class SimulatedTeam:
     def _take_maneuver(self, raw: bytes) -> None:
         if (velocity := self._velocity_in(messages.VELOCITY, raw)) is not None:
             self._maneuver = self._now, velocity
+
+    def _take_initial_pose(self, amcl: SimulatedAmcl, raw: bytes) -> None:
+        with suppress(UndecodableMessage):
+            amcl.take_initial_pose(decode(self._layouts[messages.POSE], messages.POSE, raw))
 
     def _velocity_in(self, kind: str, raw: bytes) -> tuple[float, float] | None:
         """Return the speed and the turn rate in a Twist or a TwistStamped, or None if it is invalid."""

@@ -1,0 +1,150 @@
+"""What Nav2 expects of a localizer: a transform to ``odom`` that never stops, and a latched pose."""
+
+from __future__ import annotations
+
+import threading
+from math import inf
+
+import numpy as np
+
+from dgorl.live.ros2 import messages
+from dgorl.live.ros2.inputs import Inputs
+from dgorl.live.ros2.live_map import resolve
+from dgorl.live.ros2.map_pose import MapPose, find_world_pose
+from dgorl.live.ros2.middleware import Node
+from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
+from dgorl.live.ros2.settings import BridgeSettings
+from dgorl.live.ros2.team_transform import TeamTransform, place
+from dgorl.live.telemetry.report import Report
+from dgorl.logs.bags.mapping import AMCL_TOPIC
+from dgorl.measurements import WORLD
+from dgorl.runtime.backports import StrEnum
+
+LONGEST_INTERVAL_S = 0.1
+RENEWALS = 4
+"""The transform is published at least this many times within its tolerance."""
+STALLED_PERIODS = 4
+"""The updates have stalled after this many periods without an estimate."""
+
+
+class TransformSource(StrEnum):
+    """What the transform to ``odom`` rests on."""
+
+    NONE = "none"
+    ESTIMATE = "estimate"
+    ODOMETRY = "odometry"
+    OTHER = "other_localizer"
+
+
+_EXPLANATIONS = {
+    TransformSource.NONE: "there is no transform yet; set the robot's pose, dock it, or drive it among located peers",
+    TransformSource.ESTIMATE: "the transform follows the estimate",
+    TransformSource.ODOMETRY: "the transform continues by odometry",
+    TransformSource.OTHER: "the source of the fixes publishes the transform",
+}
+
+
+class MapOutputs:
+    """Keeps the robot on the map, independently of the agent's updates. Any thread may call its methods.
+
+    Call :meth:`publish_due` at least every ``interval`` seconds. Methods raise RuntimeError if the node does.
+    """
+
+    def __init__(
+        self, settings: BridgeSettings, node: Node, inputs: Inputs, transform: TeamTransform, status_topic: str
+    ) -> None:
+        self._settings = settings
+        self._node = node
+        self._inputs = inputs
+        self._transform = transform
+        self._status_topic = status_topic
+        self.interval = min(LONGEST_INTERVAL_S, settings.transform_tolerance / RENEWALS)
+        self._lock = threading.Lock()
+        self._pose: MapPose | None = None
+        self._published_at = -inf
+        self._reported_at = inf
+        self._warned_at = -inf
+        self._estimated_at = -inf
+        self._moved_at = -inf
+        self._pose_topic = resolve(AMCL_TOPIC, settings.namespace)
+        fix = settings.bag_map.robots[settings.robot].fix
+        # The node must never read its own pose as a fix.
+        self._has_pose_topic = fix is None or fix.topic != self._pose_topic
+        if self._has_pose_topic:
+            node.advertise(self._pose_topic, messages.POSE, latched=True)
+
+    def take(self, report: Report) -> messages.Message:
+        """Follow an estimate, and return the entry of the status that says what the transform rests on."""
+        found = find_world_pose(report)
+        T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
+        with self._lock:
+            self._reported_at = self._settings.now()
+            if not self._transform.claim():
+                self._pose = None
+                source = TransformSource.OTHER
+            elif found is not None and T_odom_ego is not None:
+                self._pose = MapPose(place(found.pose, T_odom_ego, report.stamp), found.tangent)
+                self._estimated_at = report.stamp
+                source = TransformSource.ESTIMATE
+            else:
+                source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
+        self.publish_due()
+        world = report.peers.get(WORLD)
+        cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"
+        if cause and world is not None and world.reason:
+            cause += f"; {world.reason}"
+        return self._describe(source, cause)
+
+    def note_kidnapping(self) -> None:
+        """Make the pose unknown until a later estimate has one, because the robot was picked up or put down."""
+        # With the relay, this thread also receives the answer for which the owner of the lock may be waiting.
+        self._moved_at = self._settings.now()
+
+    def publish_due(self) -> None:
+        """Publish the transform and the pose, unless the clock has hardly advanced. Also report stalled updates."""
+        if self._inputs.has_other_localizer:
+            return
+        with self._lock:
+            now = self._settings.now()
+            self._warn_if_stalled(now)
+            if self._pose is None or abs(now - self._published_at) < self.interval / 2:
+                return
+            travel = self._inputs.own_travel(self._pose.placement.stamp)
+            if travel is not None:
+                self._pose = self._pose.follow(travel, self._settings.motion)
+            # TF answers only between two transforms, so the first one needs a predecessor.
+            is_first = not 0 <= now - self._published_at < inf
+            self._transform.publish(self._pose.placement, now, since=now - LARGEST_GAP_S if is_first else None)
+            self._published_at = now
+            if self._has_pose_topic:
+                self._publish_pose(self._pose, now)
+
+    def _publish_pose(self, pose: MapPose, now: float) -> None:
+        _, stamp, T_map_ego = pose.placement
+        unseen_s = now - stamp if now - stamp > LARGEST_GAP_S else 0.0
+        if self._estimated_at <= self._moved_at <= now:
+            pose = pose.as_unknown()
+        covariance = pose.covariance_after(unseen_s, self._settings.motion)
+        header = messages.header(stamp + unseen_s, self._settings.frames.team)
+        upper = covariance[np.triu_indices(3)].tolist()
+        self._node.publish(self._pose_topic, messages.stamped_pose(header, T_map_ego.tolist(), upper))
+
+    def _warn_if_stalled(self, now: float) -> None:
+        period = self._settings.period
+        silent_s = now - self._reported_at
+        if silent_s <= STALLED_PERIODS * period or abs(now - self._warned_at) < period:
+            return
+        self._warned_at = now
+        robot = self._settings.robot
+        cause = f"the agent has had no estimate for {silent_s:.0f} s"
+        source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
+        entries = [messages.status_entry(f"dgorl/{robot}", robot, messages.STALE, cause), self._describe(source, cause)]
+        self._node.publish(self._status_topic, {"header": messages.header(now, ""), "status": entries})
+
+    def _describe(self, source: TransformSource, cause: str) -> messages.Message:
+        robot = self._settings.robot
+        cause = "" if source is TransformSource.OTHER else cause
+        is_good = source in (TransformSource.ESTIMATE, TransformSource.OTHER) and not cause
+        text = "; ".join(filter(None, [_EXPLANATIONS[source], cause]))
+        level = messages.OK if is_good else messages.WARN
+        return messages.status_entry(f"dgorl/{robot}/localizer/transform", robot, level, text, source=source)
