@@ -22,6 +22,7 @@ class Continuity:
 
     When the reference's backlog arrives after an outage, the data no longer show that the frame was propagated.
     ``unused_jumps`` is above every counter of the team pose that was published, also in earlier runs.
+    The published counter never falls.
     """
 
     def __init__(self, unused_jumps: int) -> None:
@@ -30,6 +31,7 @@ class Continuity:
         self._previous: tuple[Predictor, DeadReckoning] | None = None
         self.unused_jumps = unused_jumps
         self._jumps = unused_jumps
+        self._published_jumps = 0
 
     def note_new_estimator(self) -> None:
         """Count a jump, because a new estimator initializes the frame again and counts from zero."""
@@ -46,7 +48,9 @@ class Continuity:
             self._advance(*previous, estimate)
         if (own := estimate.team_pose) is None:
             return predictor
-        jumps = own.jumps + self._jumps
+        if own.jumps + self._jumps < self._published_jumps:  # Late data has undone a jump, which is a jump too.
+            self._jumps = self._published_jumps + 1 - own.jumps
+        jumps = self._published_jumps = own.jumps + self._jumps
         self.unused_jumps = max(self.unused_jumps, jumps + 1)
         if not self._jumps:
             return predictor
