@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from contextlib import ExitStack, closing
 from importlib.util import find_spec
 from math import cos, sin
@@ -15,6 +16,7 @@ from rclpy.qos import DurabilityPolicy, QoSProfile
 
 from dgorl import se2
 from dgorl.live.ros2 import messages
+from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.simulated_amcl import T_MAP_WORLD
 from dgorl.live.ros2.simulated_team import TWIST
 from dgorl.se2 import Array
@@ -30,6 +32,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # ROS imp
 T_WRONG_WORLD = T_MAP_WORLD + np.array([8.0, 0.0, 0.0])
 TURN_RATES = {"r1": 0.5, "r2": -0.7}
 FOLLOWS_WITHIN_S = 2.0
+LATCHED = QoSProfile(depth=1, durability=DurabilityPolicy.TRANSIENT_LOCAL)
 
 
 class NavigatingRobot(Robot):
@@ -134,8 +137,7 @@ def test_the_transform_never_stops_from_the_first_pose_on(tmp_path: Path) -> Non
         restarted = site.run(FOLLOWS_WITHIN_S)
         end = site.run(5.0, speed=0.4)
         latched = Inbox()
-        qos = QoSProfile(depth=1, durability=DurabilityPolicy.TRANSIENT_LOCAL)
-        r2.partner.node.create_subscription(PoseWithCovarianceStamped, "/amcl_pose", latched.messages.append, qos)
+        r2.partner.node.create_subscription(PoseWithCovarianceStamped, "/amcl_pose", latched.messages.append, LATCHED)
         assert latched.until(bool)[0].header.frame_id == "map"
         site.run(0.5)
 
@@ -149,3 +151,14 @@ def test_the_transform_never_stops_from_the_first_pose_on(tmp_path: Path) -> Non
     assert r2.worst_error(T_MAP_WORLD, corrected + FOLLOWS_WITHIN_S, stopped) < 1.0
     assert r2.worst_error(T_MAP_WORLD, restarted, end) < 1.0
     assert jumps_after > jumps_before
+
+
+@pytest.mark.parametrize("middleware", ["rclpy", "relay"])
+def test_a_latched_pose_reaches_a_later_subscriber(domain: int, middleware: str) -> None:
+    received = Inbox()
+    with closing(open_node(NodeSettings("dgorl_r1", "/", domain, middleware, sys.executable))[1]) as node:
+        node.advertise("/amcl_pose", messages.POSE, latched=True)
+        node.publish("/amcl_pose", {"header": messages.header(1.0, "map")})
+        with closing(Partner(domain)) as partner:
+            partner.node.create_subscription(PoseWithCovarianceStamped, "/amcl_pose", received.messages.append, LATCHED)
+            assert received.until(bool)[0].header.frame_id == "map"

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
-from dgorl.estimate import Status, TeamFrameStatus
+from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.inputs import Inputs
@@ -255,6 +255,7 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
         bench.start("r1", bench.team(text))
         park(bench, 1.0)
         first: Report = bench.reports["r1"]
+    assert first.peers["world"].reason_code is ReasonCode.SWITCHED_OFF
     robot = Robot(settings_of(tmp_path, localizer=True), now=first.stamp - 1.0)
     robot.outputs.publish_estimate(first)
     assert robot.x_by_tf() == pytest.approx(3.0, abs=0.01)
