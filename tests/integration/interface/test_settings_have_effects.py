@@ -41,6 +41,15 @@ def dock_and_gnss(configuration: Configuration) -> list[Fix]:
     return [dock_fix("r1", 0.5, "left", configuration), *positions]
 
 
+def with_jumping_map(log: Log) -> Log:
+    return replace(
+        log,
+        measurements=tuple(
+            replace(m, x=m.x + 8.0) if isinstance(m, Fix) and m.stamp > 5.0 else m for m in log.measurements
+        ),
+    )
+
+
 def with_silent_robot(log: Log) -> Log:
     kept = (m for m in log.measurements if not (isinstance(m, Movement) and m.robot == "r2" and m.end > 4.3))
     return replace(log, measurements=tuple(kept))
@@ -83,6 +92,7 @@ SCENES = {
     "off": Scene(RANGES | {"route": "none", "motion": "static"}, edit=with_silent_robot),
     "stated": Scene(edit=with_stated_covariances),
     "fixes": Scene({}, {"docks": {"left": [0.0, 0.0, 0.0]}, "origin": [48.0, 11.0]}, "unknown", convert=dock_and_gnss),
+    "jump": Scene(RANGES | {"fixes": ("map",), "steps": 80}, initial="unknown", edit=with_jumping_map),
     "angle": Scene(
         settings={"bearings": {"mirrored": True}},
         initial="unknown",
@@ -135,6 +145,7 @@ CHANGES: dict[str, dict[str, Any]] = {
         **{"docks": {"left": [1.0, 0.0, 0.0]}, "origin": [48.00001, 11.0]},
         **{"origin_yaw": 1.0, "gnss_antennas": {"r1": [0.3, 0.0]}},
     },
+    "jump": {"fix_patience": 0.0},
     "angle": {"bearings.starts_in_front": True},
 }
 
