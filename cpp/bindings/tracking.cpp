@@ -333,7 +333,7 @@ nb::list placements(const Run& run) {
     const double moved_at = member.odometry_record.moved_at;
     const bool has_moved = moved_at > member.placement.stamp && moved_at < INFINITY;
     if (member.placement.stamp < INFINITY)
-      out.append(nb::make_tuple(k, member.placement.by_operator, has_moved));
+      out.append(nb::make_tuple(k, member.placement.by_operator, has_moved, member.placement.was_off));
   }
   return out;
 }

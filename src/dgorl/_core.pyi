@@ -725,7 +725,7 @@ class TrackerRun:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
     def fix_sources(self) -> list[tuple[int, bool, float, float, float, bool, float, tuple[tuple[float, float], ...]]]:
         """Return each source of fixes as its member, followed by the other fields of ``verdicts.Source``."""
-    def placements(self) -> list[tuple[int, bool, bool]]:
+    def placements(self) -> list[tuple[int, bool, bool, bool]]:
         """Return each member that a fix has given its pose, followed by the fields of ``verdicts.Placement``."""
     def with_source(self, member: int, has_heading: bool) -> Tracker:
         """Return a tracker whose world frame rests on a source of a member's fixes."""

@@ -54,6 +54,7 @@ struct FixSource {
 struct Placement {
   double stamp = INFINITY;
   bool by_operator = false;
+  bool was_off = false;  // whether it has been switched off since
 };
 
 // What all hypotheses know about one member.

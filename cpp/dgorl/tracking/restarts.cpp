@@ -47,6 +47,7 @@ bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
 
 void switch_off(Mixture& mixture, int member) {
   mixture.members[member].odometry_record.awaited = count_confirmations(mixture);
+  mixture.members[member].placement.was_off = true;
   const int bias = mixture.members[member].odometry[OdometryCalibration::kGyroBias];
   if (mixture.state_of(bias) == kNoState) return;
   for (Hypothesis& h : mixture.hypotheses)

@@ -157,6 +157,14 @@ def test_a_localizer_that_jumps_after_a_drive_is_disputed_even_at_rest():
     assert follow(jumping, "unknown")[0][20.0]["r1"].team_frame_status is TeamFrameStatus.FIX_DISPUTED
 
 
+def test_a_localizer_that_restarts_at_its_default_pose_does_not_move_a_parked_robot():
+    log = errand_log([[rest(40)]] * 3, off={"r1": (10.0, 20.0)})
+    restarting = fixes_of(log, "r1", 0, 10), fixes_of(log, "r1", 21, frame=ELSEWHERE), fixes_of(log, "r2")
+    estimates = every_update(adding(log, *restarting), motion={"stays_when_off": True})
+    assert world_error(log, estimates[40.0]["r1"]) < 0.1
+    assert blamed(estimates[40.0]["r1"]) == ["r1"]
+
+
 @pytest.mark.parametrize(("step_m", "accuracy", "is_followed"), [(0.9, 1.0, True), (1.2, 1.0, False), (1.2, 1.5, True)])
 def test_a_loop_closure_within_the_accuracy_is_followed_at_once(step_m, accuracy, is_followed):
     log = circling(30)

@@ -17,6 +17,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.tracking.verdicts import Placement
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
@@ -79,7 +80,7 @@ def relocate(
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:
     placement = track.verdicts.placed.get(key)
-    return placement is not None and not placement.by_operator and not placement.has_moved
+    return placement == Placement(by_operator=False, has_moved=False, was_off=False)
 
 
 def _has_stepped(before: Fix, after: Fix) -> bool:

@@ -117,7 +117,7 @@ class RobotView:
         if state is None or self._own is None:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
-        unconfirmed = state.unconfirmed - self._team.verdicts.by_operator
+        unconfirmed = state.unconfirmed - self._team.verdicts.vouched_for
         if fault := self._dispute(self._own) or self._lacking_confirmation(self._own, unconfirmed):
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)

@@ -43,10 +43,11 @@ class Source(NamedTuple):
 
 
 class Placement(NamedTuple):
-    """A robot's world pose has come from its own fix or ``by_operator``. The robot ``has_moved`` since, or not."""
+    """A robot's world pose has come from its own fix or ``by_operator``, and what has happened to it since."""
 
     by_operator: bool
     has_moved: bool
+    was_off: bool
 
 
 class Verdicts(NamedTuple):
@@ -64,6 +65,11 @@ class Verdicts(NamedTuple):
     def by_operator(self) -> set[SegmentKey]:
         """The members whose world pose an operator has set."""
         return {key for key, each in self.placed.items() if each.by_operator}
+
+    @property
+    def vouched_for(self) -> set[SegmentKey]:
+        """Those of them that need no confirmation, because they have been switched on ever since."""
+        return {key for key in self.by_operator if not self.placed[key].was_off}
 
     @property
     def objecting(self) -> list[Source]:

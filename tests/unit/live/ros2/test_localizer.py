@@ -11,7 +11,6 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
-from dgorl import Configuration
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
@@ -256,8 +255,7 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
         bench.start("r1", bench.team(text))
         park(bench, 1.0)
         first: Report = bench.reports["r1"]
-    if off_s > Configuration().history:  # The operator's pose has expired, so only the saved state is left.
-        assert first.peers["world"].reason_code is ReasonCode.SWITCHED_OFF
+    assert first.peers["world"].reason_code is ReasonCode.SWITCHED_OFF
     robot = Robot(settings_of(tmp_path, localizer=True), now=first.stamp - 1.0)
     robot.outputs.publish_estimate(first)
     assert robot.x_by_tf() == pytest.approx(3.0, abs=0.01)
