@@ -38,6 +38,7 @@ from benchmarks import (
     tags,
     teams,
 )
+from benchmarks.safeguards import worth
 from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
@@ -56,6 +57,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "paper": paper.measure,
     "claims": claims.measure,
     "faults": faults.measure,
+    "safeguards": worth.measure,
     "stalls": stalls.measure,
     "shifts": shifts.measure,
     "fixes": fixes.measure,

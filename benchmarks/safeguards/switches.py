@@ -10,6 +10,7 @@ from dgorl.estimator.tracking import model
 
 BLOCKED = ("nlos", "racks", "obstructed")
 FAULTS = ("faulty", "kidnapped")
+MISLEADING = ("stuck", "obstructed", *FAULTS)
 FILTER = "sensors.statistics:STATISTICS.filter"
 _describe_source = model._describe_source
 
@@ -26,8 +27,8 @@ def _bypass(title: str, target: str, replacement: object, families: tuple[str, .
     return Switch(title, {target: replacement}, families, target)
 
 
-def _veto(title: str, name: str, replacement: object) -> Switch:
-    return Switch(title, {f"expansion.beam:{name}": replacement}, (), "expansion.beam:_find_agreed_pairs")
+def _veto(title: str, name: str, replacement: object, families: tuple[str, ...]) -> Switch:
+    return Switch(title, {f"expansion.beam:{name}": replacement}, families, "expansion.beam:_find_agreed_pairs")
 
 
 def _describe_clear_source(*arguments: object) -> model.CoreSource:
@@ -44,19 +45,24 @@ SWITCHES: Mapping[str, Switch] = {
     "clutter": Switch("Clutter", {f"{FILTER}.clutter_cost": 99.0}, ("clutter", "racks")),
     "parked": Switch("Parked links", {f"{FILTER}.parked_aging": 1.0}, ("parked",)),
     "faults": Switch("The fault test", {f"{FILTER}.fault_cost": 1e9}, FAULTS),
-    "exclusion": _bypass("Exclusion", "expansion.beam:find_faults", _always(frozenset())),
+    "exclusion": _bypass("Exclusion", "expansion.beam:find_faults", _always(frozenset()), (*FAULTS, "stuck")),
     "accidents": Switch("Accidents", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)),
-    "disowning": _bypass("Dropping a path that a faulty gyro has bent", "pipeline:find_disowned", _always(set())),
-    "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False))),
-    "rigid": _veto("The veto of a free rotation", "select_rigid_pairs", _argument(3)),
-    "same": _bypass("The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True)),
-    "strayed": _bypass("The refusal of a replay", "admission.admit:_has_strayed", _always(False)),
-    "challenge": _bypass("The challenge", "evidence.challenges:challenge", _always(None)),
+    "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False)), ("beacon",)),
+    "rigid": _veto("The veto of a free rotation", "select_rigid_pairs", _argument(3), ("beacon", *FAULTS)),
+    "same": _bypass(
+        "The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True), MISLEADING
+    ),
+    "strayed": _bypass("The refusal of a replay", "admission.admit:_has_strayed", _always(False), MISLEADING),
+    "challenge": _bypass(
+        "The challenge", "evidence.challenges:challenge", _always(None), ("kidnapped", "moved", "wrong_start")
+    ),
     "confirmation": Switch(
         "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")
     ),
     "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
-    "parting": Switch("Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, (), "parting:find_groups"),
+    "parting": Switch(
+        "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "parting:find_groups"
+    ),
     "mismatch": Switch(
         "The widening for a mismatch",
         {"tracking.tuning:TRACKING.widening_sigmas": 1e3},

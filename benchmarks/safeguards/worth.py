@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
@@ -9,11 +10,12 @@ from functools import partial
 import numpy as np
 from threadpoolctl import threadpool_limits
 
-from benchmarks.gate.results import Result, measure
+from benchmarks.gate.results import Result
+from benchmarks.gate.results import measure as measure_team
 from benchmarks.gate.teams import GateTeam, draw_round
 from benchmarks.safeguards.patches import Switch, applied, watching
-from benchmarks.safeguards.switches import find_switch
-from benchmarks.scoring import table
+from benchmarks.safeguards.switches import SWITCHES, find_switch
+from benchmarks.scoring import Options, describe_seeds, table
 from dgorl.se2 import Array
 
 HEADER = (
@@ -22,12 +24,19 @@ HEADER = (
     "Teams",
     "Affected",
     "Score (nats)",
+    "Error (%)",
     "Located (points)",
     "Coverage (points)",
     "Misled (s)",
 )
 Pair = tuple[Result, Result]
 """The results of one team with and without a safeguard."""
+
+
+def measure(options: Options) -> str:
+    """Return the table of all safeguards. Each seed is one round of the gate's teams."""
+    rounds = options.seed_range(1)
+    return f"{measure_worth(list(SWITCHES), rounds, (), os.cpu_count() or 1)}\n\n{describe_seeds(rounds)}"
 
 
 def measure_worth(names: Sequence[str], rounds: Iterable[int], families: Collection[str], jobs: int) -> str:
@@ -46,11 +55,11 @@ def compare_team(names: Sequence[str], team: GateTeam) -> Mapping[str, Pair]:
     switches = {name: switch for name in names if _concerns(switch := find_switch(name), team)}
     log = team.simulate()
     with watching(switches) as acting:
-        usual = measure(team, log)
+        usual = measure_team(team, log)
     found = dict.fromkeys(switches, (usual, usual))
     for name in sorted(acting):
         with applied(switches[name].changes):
-            found[name] = usual, measure(team, log)
+            found[name] = usual, measure_team(team, log)
     return found
 
 
@@ -61,7 +70,8 @@ def describe(switch: Switch, pairs: Sequence[Pair]) -> list[str]:
     def changes(field: str) -> Array:
         return np.array([getattr(without, field) - getattr(usual, field) for usual, without in affected])
 
-    figures = changes("score"), 100 * changes("located"), 100 * changes("coverage"), changes("misled_s")
+    errors = 100 * np.log([without.error_m / usual.error_m for usual, without in affected])
+    figures = changes("score"), errors, 100 * changes("located"), 100 * changes("coverage"), changes("misled_s")
     counts = str(len(pairs)), str(len(affected))
     return [switch.title, ", ".join(switch.families) or "all", *counts, *map(_format_mean, figures)]
 

@@ -12,7 +12,6 @@ from dataclasses import replace
 from dgorl.estimator.calibrating import calibrate, remember_calibration
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence.challenges import run_challenges
-from dgorl.estimator.evidence.disowned import find_disowned, report_disowned
 from dgorl.estimator.evidence.disputes import find_verdicts, settle_disputes
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
@@ -50,16 +49,14 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
 
 def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failures: Failures) -> Checkpoint:
     """Run the steps of one checkpoint. ``applied_to`` shows with whose sensor models each reads the measurements."""
-    disowned = find_disowned(view, now)
-    start = report_disowned(previous, disowned)
-    step = Step.at(start.applied_to(view), now)
+    step = Step.at(previous.applied_to(view), now)
     given = find_given(step)
 
     with stage(FORMATION):  # Stage 1 consists of Algorithms 1 and 2.
         formation = form_graph(step.view, step.low, now)
 
-    followed = follow_tracks(start, step, failures)
-    tracked = report_members(conclude_tracking(start, followed, formation, step), given)
+    followed = follow_tracks(previous, step, failures)
+    tracked = report_members(conclude_tracking(previous, followed, formation, step), given)
     judged = report_faults(tracked, followed.onsets)
     coasted = continue_coasting(judged, followed.coasting, view)
     calibrated = calibrate(coasted, step.view, searches=False)
@@ -70,7 +67,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         settled = settle_disputes(challenged, find_verdicts(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
-        merged = search_and_merge(report_members(parted, given), parted.applied_to(view), disowned, failures)
+        merged = search_and_merge(report_members(parted, given), parted.applied_to(view), failures)
 
     counted = add_search_jumps(report_members(merged, given), followed.tracks, previous, view.given.status)
     return continue_tags(counted, followed, step.view)

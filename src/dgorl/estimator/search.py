@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import inf
 
@@ -23,13 +23,10 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Track
 
 
-def search_and_merge(
-    checkpoint: Checkpoint, view: MeasurementView, disowned: Collection[SegmentKey], failures: Failures
-) -> Checkpoint:
+def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Failures) -> Checkpoint:
     """Return the checkpoint after the search, with a track for each component that it has merged."""
     step = Step(view, {}, checkpoint.stamp)
     tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.robots.valid_from)
-    singles = [each for each in singles if each.segments[0] not in disowned]
     pivots = _find_pivots(Step.at(view, step.now), tracks)
     of_tracks = (pivots.get(track.members[0], track.component) for track in tracks)
     components = sorted([*of_tracks, *singles], key=lambda each: each.segments)

@@ -31,14 +31,24 @@ def test_a_switch_acts_only_if_it_would_change_a_decision(misfit, acts):
 
 def test_two_switches_together_concern_the_families_of_both():
     assert find_switch("clutter+parked").families == ("clutter", "racks", "parked")
-    assert find_switch("clutter+challenge").families == ()
+    assert SWITCHES["clutter"].combined_with(Switch("It", {})).families == ()
 
 
 def test_a_row_averages_the_teams_that_have_changed():
     usual = Result(1.0, 0.2, 0.9, 0.95, 0.0, nan)
     pairs = [(usual, usual), *((usual, usual._replace(score=score, misled_s=4.0)) for score in (2.0, 4.0))]
     row = describe(Switch("It", {}), pairs)
-    assert row == ["It", "all", "3", "2", "+2.00 ± 1.00", "+0.00 ± 0.00", "+0.00 ± 0.00", "+4.00 ± 0.00"]
+    assert row == [
+        "It",
+        "all",
+        "3",
+        "2",
+        "+2.00 ± 1.00",
+        "+0.00 ± 0.00",
+        "+0.00 ± 0.00",
+        "+0.00 ± 0.00",
+        "+4.00 ± 0.00",
+    ]
 
 
 def test_an_unknown_name_lists_the_safeguards(capsys):

@@ -1,5 +1,4 @@
 """The tests of a checkpoint. Each reports its findings to the life cycles, and decides nothing itself.
 
-``tracked`` reads the tracker and ``searched`` the search. ``challenges`` compares the two. ``disputes`` judges fixes,
-and ``disowned`` reports what the checks of a gyro have found.
+``tracked`` reads the tracker and ``searched`` the search. ``challenges`` compares the two. ``disputes`` judges fixes.
 """
