@@ -13,7 +13,7 @@ from benchmarks.site_scores import COLUMNS, SiteScores, Truth
 from dgorl import WORLD, Log, Scenario, localize, se2, simulate
 from dgorl.se2 import Array
 
-Source = Literal["docks", "map", "lost", "gnss"]
+Source = Literal["docks", "map", "lost", "gnss", "consumer_gnss"]
 
 SEEDS = 4
 ROWS: tuple[tuple[str, str, Source], ...] = (
@@ -22,7 +22,9 @@ ROWS: tuple[tuple[str, str, Source], ...] = (
     ("The same, 5 m off for a fifth of the time", "open", "lost"),
     ("A map on one robot, among racks", "warehouse", "map"),
     ("GNSS on every robot", "open", "gnss"),
+    ("Consumer GNSS on every robot, with `status.accuracy: 5`", "open", "consumer_gnss"),
 )
+SETTINGS = {"consumer_gnss": {"status": {"accuracy": 5.0}}}
 RSSI_DURATION_S = 1800.0
 RSSI_PARTS = 3
 
@@ -42,7 +44,7 @@ def _score_source(site: str, source: Source, seeds: range, seconds: float) -> li
         scenario = replace(draw_shift(site, seed, seconds), fixes=(source,))
         log = simulate(scenario)
         truth = Truth(scenario, log.truth)
-        for tick in localize(log, {"period": PERIOD_S}):
+        for tick in localize(log, {"period": PERIOD_S, **SETTINGS.get(source, {})}):
             scores.add(tick.estimates, truth.at(tick.stamp))
     return scores.cells()
 

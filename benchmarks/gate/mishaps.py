@@ -6,7 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from math import cos, pi, sin
 
-from dgorl import Fix, Log, Measurement, Range, YawRate
+from dgorl import Fix, Log, Measurement, Range, YawRate, se2
+from dgorl.logs.log import in_order
 
 ROBOT = "r2"
 ONSET_S = 40.0
@@ -46,6 +47,24 @@ def with_shifted_fixes(log: Log, robot: str, until: float, number: int) -> Log:
         return m
 
     return _change_each(log, shift)
+
+
+def with_mounted_fixes(log: Log, number: int) -> Log:
+    """Return the log whose fixes are those of a sensor 0.2 to 0.6 m from the base, and are up to 0.3 s late.
+
+    Every second team has precise positions without a heading, as RTK GNSS gives them.
+    """
+    length = 0.2 + 0.1 * (number % 5)
+    mount = length * cos(number), length * sin(number), 0.0
+    delay = 0.1 * (number // 2 % 4)
+
+    def move(m: Measurement) -> Measurement:
+        if not isinstance(m, Fix):
+            return m
+        x, y, theta = se2.compose((m.x, m.y, m.theta), mount).tolist()
+        return replace(m, stamp=m.stamp + delay, x=x, y=y, theta=theta if number % 2 else None)
+
+    return replace(log, measurements=in_order(map(move, log.measurements)))
 
 
 def with_faulty_gyro(log: Log, number: int) -> Log:

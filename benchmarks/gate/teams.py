@@ -215,6 +215,10 @@ def _wrong_fixes(number: int) -> Log:
     return mishaps.with_shifted_fixes(_run_errands(number, ERRANDS_S, fixes=("map",)), "r1", 15.0, number)
 
 
+def _mounted_fixes(number: int) -> Log:
+    return mishaps.with_mounted_fixes(_run_errands(number, ERRANDS_S, fixes=("map",)), number)
+
+
 def _wrong_start(number: int) -> Log:
     return mishaps.with_wrong_start(_varied(number, robots=3 + number // 4 % 2, route="warehouse").simulate(), number)
 
@@ -288,6 +292,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "first_turn": _first_turn,
     "wrong_start": _wrong_start,
     "wrong_fixes": _wrong_fixes,
+    "mounted_fixes": _mounted_fixes,
     "moved": _moved_while_off,
     "gyro": _faulty_gyro,
     "stuck": _stuck_at_start,
@@ -322,6 +327,7 @@ TEAMS = (
     *_series("parked", 2800, 8, TRACKER),
     *_series("moved", 2900, 8, "known"),
     *_series("wrong_fixes", 3000, 8, "unknown"),
+    *_series("mounted_fixes", 3700, 8, "unknown"),
     *_series("wrong_start", 3100, 8, "known"),
     *_alternating("gyro", 3200, 8),
     *_series("obstructed", 3600, 8, "unknown"),
