@@ -154,3 +154,21 @@ def test_a_team_joins_the_world_at_the_fix_of_one_member_and_keeps_its_shape(fix
     assert pair_relative(*after, 0, 2)[1] == pytest.approx(pair_relative(*before, 0, 2)[1], rel=0.05, abs=1e-3)
     assert merged.priors[-1].information.diagonal() == pytest.approx(0.5 / np.square([0.2, 0.2, 0.05]))
     assert not merged.unconfirmed
+
+
+@pytest.mark.parametrize(
+    ("world_sigma", "sigma", "expected"), [(0.1, 0.1, [["r1", "r2"]]), (2.0, 0.1, [["r2"]]), (1.0, 1.0, [["r1"]])]
+)
+def test_a_precise_fix_takes_the_world_from_a_peer_whose_pose_has_drifted(world_sigma, sigma, expected):
+    log = errand_log([[circles(k, 2)] for k in range(2)])
+    team, _ = localizers(log)
+    for measurement in log.measurements:
+        team.add(measurement)
+    for robot, each in (("r1", world_sigma), ("r2", sigma)):
+        team.add(Fix(robot, 2.0, *log.truth[robot][-1, 1:].tolist(), each))
+    team.update(2.0)
+    step = Step.at(team.history.view, 2.0)
+    tracks = ()
+    for key in step.segments:
+        tracks = merge_by_fixes(step, tracks, [key], (), lambda track: track)
+    assert [[key.robot for key in track.component.segments] for track in tracks] == expected
