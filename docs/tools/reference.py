@@ -23,7 +23,7 @@ from dgorl.runtime.field_docs import FIELDS_HEADING, field_docstrings
 
 MIN_SHARED_OPTIONS = 6
 RUN_OPTIONS = re.compile(
-    r"\| `(--map FILE|--msgs DIR|--landmarks|--truth FILE|--no-report|\[LOG \.\.\.\])`"
+    r"\| `(--map, --topic-map FILE|--msgs DIR|--landmarks|--truth FILE|--no-report|\[LOG \.\.\.\])`"
     r"|\| `--json` \|  \| Print [\w ]+ as one JSON object\. \|"
 )
 """The rows of options that mean the same in every command, so that only `run` describes them."""

@@ -102,7 +102,7 @@ def test_errors_in_a_map_are_located(
 ) -> None:
     assert before in MAP
     (tmp_path / "map.yaml").write_text(MAP.replace(before, after))
-    assert expected in error_line(dgorl("run", bag, "--map", tmp_path / "map.yaml", "--out", tmp_path / "out"))
+    assert expected in error_line(dgorl("run", bag, "--topic-map", tmp_path / "map.yaml", "-o", tmp_path / "out"))
 
 
 @pytest.mark.slow

@@ -86,7 +86,8 @@ def test_two_robots_localize_each_other(partner: Partner, team: Team, tmp_path: 
     status = partner.subscribe("/dgorl/r_2/status", messages.STATUS)
     velocities = partner.subscribe("/r1/dgorl/r1/r_2/velocity", messages.VELOCITY)
     predictions = partner.subscribe("/dgorl/r_2/r1/predicted_pose", messages.POSE)
-    arguments = {"robot": "r1", "team": "team.yaml", "map": "map.yaml", "namespace": "r1", "base_frame": "base_link"}
+    arguments = {"robot": "r1", "team": "team.yaml", "topic_map": "map.yaml"}
+    arguments |= {"namespace": "r1", "base_frame": "base_link"}
     launch = launch_command(tmp_path, monkeypatch, **arguments, use_sim_time="true")
     relay = ("--middleware", "relay", "--ros-python", RELAY_PYTHON, "--use-sim-time")
     with team.sensors(partner.advertise):

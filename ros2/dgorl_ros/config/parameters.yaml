@@ -1,5 +1,5 @@
 # The parameters of the DGORL agent, with their defaults. Each is an option of `dgorl ros2 --help`.
-# The launch file adds robot, team, map and key.
+# The launch file adds robot, team, topic_map and key.
 /**:
   ros__parameters:
     localizer: false # true changes the defaults of the empty values to Nav2's names

@@ -1,6 +1,6 @@
 """Start one robot's DGORL agent, and optionally RViz.
 
-Example: ros2 launch dgorl_ros dgorl.launch.py robot:=r1 team:=team.yaml key:=r1.key map:=map.yaml rviz:=true
+Example: ros2 launch dgorl_ros dgorl.launch.py robot:=r1 team:=team.yaml key:=r1.key topic_map:=map.yaml rviz:=true
 """
 
 import re
@@ -14,9 +14,10 @@ from launch_ros.actions import Node
 REQUIRED = {
     "robot": "The name of this robot in the team file.",
     "team": "The team file.",
-    "map": "The YAML file that assigns topics to sensors.",
 }
 OPTIONAL = {
+    "topic_map": "The YAML file that assigns topics to sensors. It is required.",
+    "map": "Another name for topic_map.",
     "key": "This robot's signing key.",
     "base_frame": "The body frame (default: ROBOT/base_link, or base_link for a localizer).",
     "odom_frame": "The odometry frame (default: ROBOT/odom, or odom for a localizer).",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from tyro.conf import OmitArgPrefixes, arg
 
-from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, Window
+from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, TopicMap, Window
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
 from dgorl.logs.account import ReadReport
@@ -56,7 +56,7 @@ class EstimationOptions:
     """Time between updates, in seconds. (default: 0.5)"""
     truth: File = None
     """Ground truth to score against instead of the log's own: a CSV file with the columns t,robot,x,y,theta."""
-    map: File = None
+    map: TopicMap = None
     """YAML file that maps the topics and fields of a ROS bag to measurements. `dgorl inspect` writes a draft.
     (default: detected from the bag)"""
     msgs: Folder = None

@@ -32,11 +32,11 @@ Even exact measurements leave millimeters, because the tracker's mean also cover
 """
 
 
-def installation() -> Iterator[Finding]:
-    """Check the compiled core, the installed packages and the system limits."""
+def installation(*, with_optional: bool = True) -> Iterator[Finding]:
+    """Check the compiled core, the installed packages and the system limits. A live team needs no optional package."""
     yield _core()
     yield from _versions()
-    for module, use in OPTIONAL.items():
+    for module, use in OPTIONAL.items() if with_optional else ():
         if find_spec(module) is None:
             yield note(AREA, f"{module} is not installed: {use} will not work", pip_install(module))
         else:

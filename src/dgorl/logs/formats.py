@@ -71,7 +71,7 @@ def open_log(path: str | Path, bag_map: str | Path | None = None, msgs: str | Pa
 def options_for(path: Path, bag_map: str | Path | None, msgs: str | Path | None) -> BagOptions:
     """Return the options for reading a bag. Raises LogError if any are given and the path is not a bag."""
     if (bag_map or msgs) and detect(path) is not Format.BAG:
-        raise LogError(path, None, "this is not a ROS bag, so a map file (--map) and .msg files (--msgs) do not apply")
+        raise LogError(path, None, "this is not a ROS bag, so --topic-map and --msgs do not apply")
     return BagOptions(Path(bag_map) if bag_map else None, Path(msgs) if msgs else None)
 
 

@@ -234,6 +234,7 @@ class TestInstallation:
         problems = texts(result, Level.PROBLEM)
         assert problems[0] == "not installed: no-such-package"
         assert problems[1].startswith("a process may open")
+        assert texts(installation.installation(with_optional=False), Level.NOTE) == []
 
 
 class TestJournal:

@@ -19,7 +19,7 @@ from dgorl.calibration.fit import Fit
 from dgorl.calibration.settings import settings, yaml_lines
 from dgorl.calibration.sources import fit_input
 from dgorl.cli.fit_tables import show
-from dgorl.cli.parsing import File, Folder, LogArgument, OutFile
+from dgorl.cli.parsing import File, Folder, LogArgument, OutFile, TopicMap
 from dgorl.cli.reading import bag_options
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.errors import DgorlError, MissingExtraError
@@ -40,7 +40,7 @@ class Options:
 
     log: LogArgument
     """A log, with or without ground truth, or a .csv table with the columns distance (m) and rssi (dBm)."""
-    map: File = None
+    map: TopicMap = None
     """A map.yaml that assigns the topics and fields of a ROS bag. By default they are detected."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""

@@ -13,7 +13,7 @@ from typing import Annotated
 
 from tyro.conf import Positional, arg
 
-from dgorl.cli.parsing import File, Folder, FromTime, LogArgument, Names, UntilTime, one_of
+from dgorl.cli.parsing import Folder, FromTime, LogArgument, Names, TopicMap, UntilTime, one_of
 from dgorl.cli.reading import read, with_progress
 from dgorl.cli.session import localize_log
 from dgorl.cli.terminal import print_line, terminal
@@ -42,7 +42,7 @@ class Options:
     """Leave out a kind of measurement, a robot, `estimates`, or other data that the target format cannot hold."""
     estimates: Folder = None
     """Results of `dgorl run` to include in an MCAP file. By default, they are computed with the log's settings."""
-    map: File = None
+    map: TopicMap = None
     """A map file that assigns the topics and fields of a ROS bag. By default, the map is inferred."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from dgorl.cli.commands.simulate import write_simulated
-from dgorl.cli.parsing import File, Folder, LogPath, OutFolder
+from dgorl.cli.parsing import Folder, LogPath, OutFolder, TopicMap
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
@@ -43,7 +43,7 @@ class Options:
 
     log: LogPath = None
     """Localize this log instead, from known initial poses. By default, the simulated log is saved in DIR/log."""
-    map: File = None
+    map: TopicMap = None
     """YAML file that maps the topics and fields of a ROS bag to measurements. (default: detected from the bag)"""
     msgs: Folder = None
     """Folder of .msg files for message types that the ROS bag does not define."""

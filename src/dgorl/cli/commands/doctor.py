@@ -21,7 +21,7 @@ from rich.console import Console
 from rich.text import Text
 from tyro.conf import Positional, arg
 
-from dgorl.cli.parsing import File, Folder, FromTime, UntilTime
+from dgorl.cli.parsing import File, Folder, FromTime, TopicMap, UntilTime
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.configuration import Configuration, find_removals, load, merge, overlay, supplied_settings, without_removals
@@ -53,7 +53,7 @@ class Options:
 
     log: Positional[Annotated[Path | None, arg(metavar="[LOG]", help_behavior_hint="")]] = None
     """A log in any format that `dgorl run` reads."""
-    map: File = None
+    map: TopicMap = None
     """A map file that assigns the topics of a ROS bag to robots and sensors. By default, they are detected."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""
@@ -161,7 +161,7 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
         opening = "The data do not fit:" if is_misfit else "No problem was found, but"
         if any(finding.area == FIX for finding in findings):
-            opening = "Some fixes are wrong:"
+            opening = "Some fixes are not as they are stated:"
         if any(finding.area == RADIO for finding in findings):
             opening = "A radio has fallen silent:"
         return f"{opening} see the {counted(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
@@ -170,7 +170,7 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
 
 def examine(options: Options) -> Iterator[Finding]:
     """Run the checks that the options ask for. The installation is always checked."""
-    yield from installation()
+    yield from installation(with_optional=options.team is None and options.journal is None)
     if options.log is not None:
         yield from _log(options.log, options)
     if options.journal is not None:

@@ -47,7 +47,7 @@ class Options:
     log: LogArgument
     """A ROS bag, or a log in any other format that `dgorl run` reads."""
     write: File = None
-    """Write the detected topic map of a bag to this new file, which you can correct and give to `dgorl run --map`."""
+    """Write the detected topic map of a bag to this new file, which you can correct and pass as --topic-map."""
     msgs: Folder = None
     """A folder of .msg files for message types that a bag does not define."""
     json: bool = False
@@ -96,7 +96,7 @@ def main(options: Options) -> None:
     for line in (*found.notes, *unread, *(f"Open: {question}." for question in questions)):
         print_line(out, line)
     if options.write is not None:
-        print_line(out, f"Map: {options.write}; use it with `dgorl run BAG --map {options.write}`.")
+        print_line(out, f"Map: {options.write}; use it with `dgorl run BAG --topic-map {options.write}`.")
 
 
 def _bag(options: Options) -> _Contents:

@@ -4,9 +4,9 @@ The map assigns topics to sensors, as it does for bags. `dgorl inspect BAG --wri
 After --ros-args, each option can also be given as a ROS parameter, with underscores instead of hyphens.
 
 Examples:
-  dgorl ros2 --robot r1 --team team.yaml --key r1.key --map map.yaml
-  dgorl ros2 --robot r1 --team team.yaml --map map.yaml --local tcp/127.0.0.1:7448
-  dgorl ros2 --robot r2 --team team.yaml --map map.yaml --localizer
+  dgorl ros2 --robot r1 --team team.yaml --key r1.key --topic-map map.yaml
+  dgorl ros2 --robot r1 --team team.yaml --topic-map map.yaml --local tcp/127.0.0.1:7448
+  dgorl ros2 --robot r2 --team team.yaml --topic-map map.yaml --localizer
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ Frame = Annotated[Optional[str], arg(metavar="FRAME", help_behavior_hint="")]  #
 class Options(RobotOptions):
     """The options of ``dgorl ros2``."""
 
-    map: Annotated[Path, arg(metavar="FILE")]
+    map: Annotated[Path, arg(name="topic-map", aliases=("--map",), metavar="FILE")]
     """The YAML file that assigns topics to sensors."""
     msgs: Folder = None
     """A folder with the .msg files of custom types, if ROS is not used."""
@@ -136,6 +136,7 @@ def _apply_parameters(options: Options, node: Node) -> Options:
         for name, value in vars(options).items()
         if name not in NODE_OPTIONS
     }
+    defaults["topic_map"] = ""  # It is the same option as `map`.
     arguments = [f"--namespace={node.namespace()}"]
     for name, value in node.declare_parameters(defaults).items():
         flag = f"--{name.replace('_', '-')}"

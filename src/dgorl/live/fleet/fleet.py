@@ -113,7 +113,7 @@ class Fleet:
         pace = self.pace(robot)
         words: list[object] = ["agent", "--robot", robot, "--stdin", "--sync", "normal"]
         words += ["--team", self.folder / "team.yaml", "--key", self.folder / f"{robot}.key"]
-        words += ["--journal", self.journal(robot), f"--origin={pace.origin}", "--rate", pace.rate]
+        words += ["--journal", self.journal(robot), f"--recording-start={pace.origin}", "--rate", pace.rate]
         words += [f"--clock-offset={pace.offset}", f"--clock-drift={pace.drift}"]
         words += [f"--until={pace.to_robot(self.last)}", "--settle", self.quiet]
         if self.faults is not None:

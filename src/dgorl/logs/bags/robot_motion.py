@@ -25,7 +25,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.steps import convert_recording
 
-WRITE_A_MAP = "`dgorl inspect BAG --write map.yaml` writes a map to edit, and `--map map.yaml` applies it"
+WRITE_A_MAP = "`dgorl inspect BAG --write map.yaml` writes a map to edit, and `--topic-map map.yaml` applies it"
 
 
 class Stream(NamedTuple):
