@@ -1,4 +1,8 @@
 // Propagates a team's joint covariance in time, and expresses its poses relative to one robot, the ego.
+//
+// A peer at p whose bearing has the variance s lies on an arc, so its covariance adds the second-order term
+// 3.5 (3/2 - 2 exp(-s/2) + exp(-2s)/2) p p'. The bracket is the mean square of 1 - cos d for a bearing error
+// d, and the factor allows for its long tail.
 #pragma once
 
 #include <Eigen/Core>

@@ -1,6 +1,10 @@
 // Clutter is many thin obstacles, such as rows of racks. Each adds too little to a range for its onset to
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale
 // of all ranges, and a part that wanders from link to link, which reveals the clutter.
+//
+// Ranges do not reveal the mean, so the published covariance includes its uncertainty. The sizes come from
+// simulated racks that are heavier than measured ones, but the hypothesis helps among both. The share of
+// links that look blocked is no measure of the risk, because a misled tracker sees few of them.
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"

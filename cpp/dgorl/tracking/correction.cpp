@@ -400,6 +400,7 @@ class Correction {
     const double freedom = statistics_.freedom;
     const double widening = (freedom + square(innovation) / variance) / (freedom + 1.0);
     variance += std::max(widening - 1.0, 0.0) * std::max(variance - parent.of_poses, b.noise);
+    // The weights count the shared term only once. They would otherwise punish a hypothesis for being wide.
     if (keeps_error_across()) variance += (decay(h).run - 1.0) * parent.expected.bend;
     const double moved = parent.expected.row.dot(gain);
     link.test.absorb(

@@ -27,7 +27,8 @@ constexpr double kSideways = 0.02;
 // A raised level also applies to this noise [m, rad] after one meter, so that it can correct a configured
 // zero.
 constexpr double kLeastNoise = 0.01;
-// The same for a gyro [rad] after one second. It is chosen.
+// The same for a gyro [rad] after one second. It is chosen. A gyro's noise does not grow with distance, or a
+// fast vehicle could explain a gentle bend by it.
 constexpr double kLeastGyroNoise = 0.001;
 // Tilt and timing add this share of the turn in each second. It is the median of five recorded Warthogs.
 constexpr double kGyroScaleNoise = 0.04;

@@ -34,6 +34,8 @@ void try_other_shadowing(Mixture& mixture);
 
 // Gives the offsets of a source a heavy tail, by widening the prior of each one that has proved large. This
 // is a step of expectation maximization for Student's distribution (Lange, Little and Taylor, JASA 1989).
+// Robots that stay far apart cannot tell an offset from a longer distance, so the published covariance
+// includes that tail until the ranges show the offset.
 void widen_offsets(Mixture& mixture, std::size_t source);
 
 // Notes that the estimates of the offsets already have that tail, as those from an earlier track do.

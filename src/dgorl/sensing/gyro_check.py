@@ -6,6 +6,8 @@ right stays in use, and any other gets the likeliest explanation.
 
 The wheels of a stalled robot turn while its gyro rests. A resting gyro that has measured turns before, and still
 shows noise, is therefore discarded only if the ranges also rule out standing still.
+
+The check runs before the tracker, so it has its own test for a stall.
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 The graph ignores slow errors and most of the calibration. It therefore only gives loose poses for an earlier time, from
 which the tracker filters to the present with its own model. If some members were tracked before, their track goes back
 to that time too, and the newcomers join each of its hypotheses. No measurement of that track then counts twice.
+Only the best solution is handed over, because a replay does not choose reliably among several.
 """
 
 from __future__ import annotations

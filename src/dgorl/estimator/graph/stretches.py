@@ -1,4 +1,8 @@
-"""Long NLOS where no tracking filter has judged it: each solution decides which stretches of a link are blocked."""
+"""Long NLOS where no tracking filter has judged it: each solution decides which stretches of a link are blocked.
+
+A search that does not estimate the radios' offsets does this only if the radios report NLOS, because it would take an
+offset for an obstacle. A whole stop of both robots counts as one step of the chain.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,9 @@
 ``growth.grow`` extends the components by odometry and merges those that relative poses link. ``assemble`` then lays a
 component out as the flat arrays of a ``Problem``. The C++ core does this work, from the input that ``load_into_core``
 prepares.
+
+RSSI has fading with the variance W, and shadowing with the variance V and a correlation distance of 5 m. If successive
+values have the correlation ρ, each gets the variance W + V (1 + ρ) / (1 − ρ).
 """
 
 from __future__ import annotations

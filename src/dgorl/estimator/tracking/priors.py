@@ -104,7 +104,10 @@ class TeamPriors:
         return [sum(each) / len(shares) for each in zip(*shares, strict=True)]
 
     def noise_of(self, robot: str) -> list[ClassNoise]:
-        """Return a robot's noise in each class. Noise that is supplied or stated holds in all of them."""
+        """Return a robot's noise in each class. Noise that is supplied or stated holds in all of them.
+
+        Any other noise grows in turns and accelerations, because tires slip.
+        """
         motion = motion_settings(self.configuration, robot)
         learns = self.configuration.calibration is True
         is_fixed = self.is_noise_supplied or robot in self.circumstances.with_covariance

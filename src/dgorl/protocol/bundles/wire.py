@@ -1,7 +1,26 @@
-"""Encodes bundles as MessagePack without any loss of precision. ``docs/live-protocol.md`` describes the format.
+"""Encodes bundles as MessagePack without any loss of precision.
 
 Timestamps and peer names are stored once, in tables, and rows refer to them by index. Whole numbers are written as
-integers, and all others as float64.
+integers, and all others as float64. The body is an array of these fields, without any empty tables at its end:
+
+0-5   Team, robot, epoch, sequence number, trajectory segment, creation time
+6, 7  The tables of timestamps and of names
+8     Twists: start, end, v, omega
+9     Displacements: start, end, dx, dy, dtheta, optional covariance
+10    RSSI: transmitter, timestamp, dBm
+11    Ranges: peer, timestamp, range, and optionally sigma, exchange, both antennas and the NLOS probability
+12    Bearings: target, timestamp, bearing, optional sigma
+13    Clock samples: peer, its epoch, its send time, own receive time
+14    Heights: timestamp, z, optional sigma
+15    Relative poses: peer, timestamp, x, y, theta, covariance
+16    Gyro-aided rows: indices into the twists, followed by the displacements
+17    Senders, only from the gateway: the tag or beacon that made each row of the fields 10, 11, 12 and 14
+18    Fixes: timestamp, x, y, and optionally theta, both sigmas, covariance, antenna and whether an operator has set it
+19    The time of the last motion, with ``motion.stays_when_off``, if the odometry begins at rest
+
+The author's pose in the team frame is appended to the table of timestamps, where earlier releases ignore it. Infinity
+marks the end of the timestamps, and the time of the pose, x, y and theta follow. The reference robot sends its odometry
+pose in every bundle. A world pose is sent every 2 s, and six covariance values follow it.
 """
 
 from __future__ import annotations
