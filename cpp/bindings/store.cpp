@@ -23,7 +23,7 @@ Measurement measurement_of(Table& table, nb::handle row) {
     throw std::invalid_argument("measurements: must be tuples of at least eight fields");
   const auto fields = nb::borrow<nb::tuple>(row);
   const auto end = [&](int k) {
-    return End{table.number(bytes_of(fields[1 + k])), nb::cast<int>(fields[5 + k])};
+    return End{table.number(bytes_of(fields[1 + k])), nb::cast<std::uint16_t>(fields[5 + k])};
   };
   const Measurement out{
       nb::cast<double>(fields[0]), nb::cast<double>(fields[3]), nb::cast<double>(fields[4]), end(0), end(1),
@@ -114,10 +114,12 @@ nb::tuple rows_between(const Table& table, double low, double high, nb::handle n
       const End& end = k ? r->b : r->a;
       segments[k].push_back(segment(end));
       if (!ends) continue;
-      keyframes[k].push_back(end.keyframe);
+      const Segment* on = end.segment < 0 ? nullptr : &table.segment_of(end);
+      const Location at = on ? on->locate(r->stamp) : Location{0, Pose()};
+      keyframes[k].push_back(at.keyframe);
       antennas[k].push_back(end.antenna);
-      offsets[k].push_back(end.offset);
-      twists[k].push_back(end.twist);
+      offsets[k].push_back(at.offset.vec());
+      twists[k].push_back(on ? on->recent_twist(r->stamp) : Vector3::Zero());
     }
   }
   const auto of_ends = [&](const auto& column) { return ends ? to_numpy(column) : nb::none(); };

@@ -1,26 +1,20 @@
 #include "dgorl/store/table.hpp"
 
 #include <algorithm>
+#include <limits>
+#include <stdexcept>
 #include <tuple>
 
 namespace dgorl {
-void End::assign_segment(const Trajectory* trajectory, double stamp) {
-  if (trajectory == nullptr) return;
-  // A timestamp on the boundary between two segments belongs to the newer one.
-  for (auto each = trajectory->segments().rbegin(); each != trajectory->segments().rend(); ++each) {
-    const Segment& on = **each;
-    if (on.empty() || stamp < on.begin || stamp > on.end() || on.is_off(stamp)) continue;
-    const Location at = on.locate(stamp);
-    *this = {
-        robot, antenna, on.number, at.keyframe, at.offset.vec(), on.recent_twist(stamp), on.uses_gyro(stamp)};
-    return;
-  }
-}
 
-int Table::number(const std::string& name) {
-  const auto [entry, fresh] = numbers_.try_emplace(name, static_cast<int>(names_.size()));
-  if (fresh) names_.push_back(name);
-  return entry->second;
+std::uint16_t Table::number(const std::string& name) {
+  if (const auto known = numbers_.find(name); known != numbers_.end()) return known->second;
+  if (names_.size() > std::numeric_limits<std::uint16_t>::max())
+    throw std::invalid_argument("measurements: must name at most 65536 robots");
+  const auto fresh = static_cast<std::uint16_t>(names_.size());
+  numbers_.emplace(name, fresh);
+  names_.push_back(name);
+  return fresh;
 }
 
 bool Table::before(const Measurement& one, const Measurement& other) const {
@@ -90,9 +84,28 @@ void Table::keep(double low, double high) {
   const auto dropped = first - rows_.begin();
   for (auto row = last; row != rows_.end(); ++row) invalidate(*row);
   for (Link& link : links_) link.forget(low);
+  for (auto each = segments_.begin(); each != segments_.end();)
+    each = each->second->end() < low ? segments_.erase(each) : std::next(each);
   rows_.erase(last, rows_.end());
   rows_.erase(rows_.begin(), rows_.begin() + dropped);
   list_unassigned(dropped > 0 ? 0 : rows_.size());
+}
+
+void Table::assign_segment(End& end, const Trajectory* trajectory, double stamp) {
+  if (trajectory == nullptr) return;
+  // A timestamp on the boundary between two segments belongs to the newer one.
+  for (auto each = trajectory->segments().rbegin(); each != trajectory->segments().rend(); ++each) {
+    const Segment& on = **each;
+    if (on.empty() || stamp < on.begin || stamp > on.end() || on.is_off(stamp)) continue;
+    end.segment = static_cast<int>(on.number);
+    segments_[end.segment] = *each;
+    return;
+  }
+}
+
+float Table::speed_of(const Measurement& row) const {
+  const auto speed = [&](const End& end) { return segment_of(end).recent_twist(row.stamp).head<2>().norm(); };
+  return static_cast<float>(speed(row.a) + speed(row.b));
 }
 
 void Table::assign_segments(const std::vector<const Trajectory*>& trajectories) {
@@ -100,10 +113,10 @@ void Table::assign_segments(const std::vector<const Trajectory*>& trajectories) 
   for (const std::size_t k : unassigned_) {
     Measurement& row = rows_[k];
     for (End* end : {&row.a, &row.b})
-      if (end->segment < 0) end->assign_segment(trajectories[end->robot], row.stamp);
+      if (end->segment < 0) assign_segment(*end, trajectories[end->robot], row.stamp);
     if (!row.is_assigned()) unassigned_[left++] = k;
     if (row.link < 0 || !(row.is_assigned() || row.filtered)) continue;
-    const auto speed = static_cast<float>(row.a.twist.head<2>().norm() + row.b.twist.head<2>().norm());
+    const float speed = row.is_assigned() ? speed_of(row) : 0.0F;
     if (row.is_assigned() && row.filtered && speed == row.speed) continue;
     row.speed = speed;
     row.filtered = row.is_assigned();
@@ -148,7 +161,7 @@ void Table::clear_segments(const std::string& robot, double since) {
   const std::size_t first = between(since, since).first - rows_.begin();
   for (std::size_t k = first; k < rows_.size(); ++k)
     for (End* end : {&rows_[k].a, &rows_[k].b})
-      if (end->robot == named->second) *end = {end->robot, end->antenna};
+      if (end->robot == named->second) end->segment = -1;
   list_unassigned(first);
 }
 

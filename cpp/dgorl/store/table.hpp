@@ -3,8 +3,10 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -15,19 +17,13 @@
 
 namespace dgorl {
 
-// One of the two robots of a measurement, and its location on its trajectory at the measurement time.
+// One of the two robots of a measurement.
 struct End {
-  int robot = 0, antenna = 0;
-  std::int64_t segment = -1,
-               keyframe = 0;         // `segment` is the segment's number, or -1 if none covers the time.
-  Vector3 offset = Vector3::Zero();  // reported motion since the keyframe
-  Vector3 twist = Vector3::Zero();   // mean reported twist just before the measurement
-
-  bool gyro = false;  // whether the turn at that time comes from a gyro
-  // Fills in the fields above from the robot's trajectory, which may be null.
-  void assign_segment(const Trajectory* trajectory, double stamp);
+  std::uint16_t robot = 0, antenna = 0;
+  int segment = -1;  // the number of its segment, or -1 if none covers the time
 };
 
+// Rows are the largest part of an agent's memory, so they do not repeat what the segments know.
 struct Measurement {
   double stamp, value, sigma;
   End a, b;
@@ -54,8 +50,11 @@ class Table {
 
   // Returns a robot's number, which is assigned when its name first appears. Measurements are sorted by
   // timestamp, both robot names, value, sigma and antennas, so their order does not depend on these numbers.
-  int number(const std::string& name);
+  // Throws std::invalid_argument if there are too many names.
+  std::uint16_t number(const std::string& name);
   const std::vector<std::string>& names() const { return names_; }
+  // Returns the segment of an end of one of the rows. The end must have one.
+  const Segment& segment_of(const End& end) const { return *segments_.at(end.segment); }
 
   void insert(const std::vector<Measurement>& measurements);
   // Removes one matching row per measurement, and ignores measurements that are not in the table.
@@ -73,6 +72,9 @@ class Table {
   bool before(const Measurement& one, const Measurement& other) const;
   std::pair<Iterator, Iterator> equal_to(const Measurement& measurement) const;
   void list_unassigned(std::size_t from);
+  void assign_segment(End& end, const Trajectory* trajectory, double stamp);
+  // Returns the sum of the speeds [m/s] of both ends of an assigned row.
+  float speed_of(const Measurement& row) const;
   int link_of(const Measurement& measurement);
   void invalidate(const Measurement& measurement);
   // Runs the link filters over the measurements that have changed.
@@ -83,11 +85,12 @@ class Table {
   std::map<std::array<int, 4>, int> link_numbers_;  // keyed by the robots and antennas of both ends
   std::vector<int> invalid_;                        // links that must be filtered again
 
-  // This is the largest part of an agent's memory, and a vector would need it twice while it grows.
+  // A vector would need the memory twice while it grows.
   std::deque<Measurement> rows_;
   std::vector<std::size_t> unassigned_;  // ascending indices of the rows that lack a segment
+  std::map<int, std::shared_ptr<const Segment>> segments_;  // the segments of the rows, by number
   std::vector<std::string> names_;
-  std::unordered_map<std::string, int> numbers_;
+  std::unordered_map<std::string, std::uint16_t> numbers_;
 };
 
 }  // namespace dgorl

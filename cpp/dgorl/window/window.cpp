@@ -25,26 +25,15 @@ class Sensors {
     calibration_->lag += delay;
   }
 
-  bool covers(const End& end, double stamp) const {
-    return stamp <= until_ && end.keyframe >= span_.first && end.keyframe < span_.first + span_.count;
+  bool covers(double stamp) const {
+    const std::int64_t keyframe = keyframe_before(stamp);
+    return stamp <= until_ && keyframe >= span_.first && keyframe < span_.first + span_.count;
   }
 
   // Appends one end of a measurement, and returns the antenna height. Bearings use no antenna and return 0.
   double append(const End& end, double stamp, bool antenna, Ends& out) {
-    if (stamp != stamp_) {
-      const double since = stamp - static_cast<double>(end.keyframe) / kKeyframesPerSecond;
-      const TurnSource source = member_.segment->turn_source(end.gyro, stamp);
-      twist_ = delay_ > 0.0 ? member_.segment->recent_twist(stamp - delay_) : end.twist;
-      const bool stands = is_stalled(member_.accidents, end.keyframe);
-      const bool senses_turn = end.gyro || member_.segment->is_gyro_aided;
-      const Vector3 offset = stands ? in_stall(end.offset, senses_turn) : end.offset;
-      if (stands) twist_ = in_stall(twist_, senses_turn);
-      body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(offset, since, twist_) : offset;
-      if (delay_ > 0.0 && !stands)
-        body_ = (Pose(body_.data()) * member_.segment->earlier_pose(stamp, stamp - delay_)).vec();
-      stamp_ = stamp;
-    }
-    out.pose.push_back(span_.offset + end.keyframe - span_.first);
+    if (stamp != stamp_) move_to(stamp);
+    out.pose.push_back(span_.offset + keyframe_ - span_.first);
     out.body.push_back(body_);
     out.twist.push_back(twist_);
     out.at.push_back(body_);
@@ -55,8 +44,28 @@ class Sensors {
   }
 
  private:
+  // Finds the keyframe before a timestamp, and the body's pose and twist relative to it.
+  void move_to(double stamp) {
+    const Segment& segment = *member_.segment;
+    const Location at = segment.locate(stamp);
+    const double since = stamp - static_cast<double>(at.keyframe) / kKeyframesPerSecond;
+    const bool gyro = segment.uses_gyro(stamp);
+    const TurnSource source = segment.turn_source(gyro, stamp);
+    twist_ = segment.recent_twist(stamp - delay_);
+    const bool stands = is_stalled(member_.accidents, at.keyframe);
+    const bool senses_turn = gyro || segment.is_gyro_aided;
+    const Vector3 offset = stands ? in_stall(at.offset.vec(), senses_turn) : at.offset.vec();
+    if (stands) twist_ = in_stall(twist_, senses_turn);
+    body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(offset, since, twist_) : offset;
+    if (delay_ > 0.0 && !stands)
+      body_ = (Pose(body_.data()) * segment.earlier_pose(stamp, stamp - delay_)).vec();
+    keyframe_ = at.keyframe;
+    stamp_ = stamp;
+  }
+
   const Member& member_;
   Window::Span span_;
+  std::int64_t keyframe_ = 0;
   double until_, stamp_ = std::numeric_limits<double>::quiet_NaN();
   std::optional<OdometryCalibration> calibration_;
   double delay_;
@@ -202,8 +211,7 @@ Measurements Window::read(const Source& source, double low, double limit) const 
   inside.reserve(last - first);
   for (auto row = first; row != last; ++row) {
     const int a = member_at(row->a), b = a < 0 ? -1 : member_at(row->b);
-    if (b >= 0 && sensors[a].covers(row->a, row->stamp) && sensors[b].covers(row->b, row->stamp))
-      inside.push_back(&*row);
+    if (b >= 0 && sensors[a].covers(row->stamp) && sensors[b].covers(row->stamp)) inside.push_back(&*row);
   }
   reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
   for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);

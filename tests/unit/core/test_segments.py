@@ -108,7 +108,9 @@ def test_a_timestamp_maps_to_a_keyframe_and_an_offset(stamp: float) -> None:
     np.testing.assert_allclose(traveled, se2.exp(np.array([0.5, 0, 0.3]) * stamp), atol=1e-9)
     table = _core.Table()
     table.insert([(stamp, "r1", "r2", 1.0, 0.1, 0, 0, 0.5)])
-    table.assign_segments({"r1": trajectory_of([Odometry("r1", 0, 4, 0.5, 0.3)])})
+    trajectory = trajectory_of([Odometry("r1", 0, 4, 0.5, 0.3)])
+    trajectory.segments[0].number = 0
+    table.assign_segments({"r1": trajectory})
     rows = Rows(*table.between(0.0, 4.0, None, True))
     assert rows.keyframe_a[0] == keyframe
     np.testing.assert_allclose(rows.twist_a[0], np.array([0.5, 0, 0.3]) * min(stamp / 0.3, 1.0), atol=1e-8)
