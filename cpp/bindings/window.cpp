@@ -142,7 +142,7 @@ nb::tuple relative_poses(const Window& window) {
 }
 
 nb::tuple reported(const Window& window, std::size_t source) {
-  const Measurements& r = window.measurements.at(source);
+  const Measurements& r = window.measurements(source);
   return nb::make_tuple(to_numpy(r.key), to_numpy(r.nlos));
 }
 
@@ -163,7 +163,7 @@ nb::list spans(const Window& window) {
 }
 
 nb::tuple measurements(const Window& window, std::size_t source) {
-  const Measurements& r = window.measurements.at(source);
+  const Measurements& r = window.measurements(source);
   if (r.stamp.empty()) return nb::make_tuple();
   return nb::make_tuple(to_numpy(r.stamp), to_numpy(r.antennas), to_numpy(r.a.pose), to_numpy(r.b.pose),
                         to_numpy(r.a.at), to_numpy(r.b.at), to_numpy(r.height), to_numpy(r.value),
@@ -172,13 +172,13 @@ nb::tuple measurements(const Window& window, std::size_t source) {
 
 nb::list discarded(const Window& window, std::size_t source, double since) {
   nb::list out;
-  for (const Discarded& row : window.measurements.at(source).discarded)
+  for (const Discarded& row : window.measurements(source).discarded)
     if (row.stamp > since) out.append(nb::make_tuple(row.a, row.b, row.stamp, row.stale));
   return out;
 }
 
 nb::tuple bodies(const Window& window, std::size_t source) {
-  const Measurements& r = window.measurements.at(source);
+  const Measurements& r = window.measurements(source);
   return nb::make_tuple(nb::make_tuple(to_numpy(r.a.body), to_numpy(r.a.twist)),
                         nb::make_tuple(to_numpy(r.b.body), to_numpy(r.b.twist)));
 }

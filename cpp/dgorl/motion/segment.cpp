@@ -320,6 +320,21 @@ std::shared_ptr<Segment> Segment::tail(double stamp) const {
   return out;
 }
 
+std::shared_ptr<Segment> Segment::excerpt(double from, double to) const {
+  const auto keyframe_near = [&](double stamp) { return keyframe_before(std::clamp(stamp, begin, end())); };
+  const std::shared_ptr<Segment> out = restarted();
+  // A twist looks back by at most one keyframe interval, and needs the piece before that.
+  out->first_ = std::clamp(keyframe_near(from) - 2, first_, last());
+  const std::int64_t stop = std::max(keyframe_near(to), out->first_) + 1;
+  out->intervals_.assign(intervals_.begin() + (out->first_ - first_),
+                         intervals_.begin() + (std::min(stop, last()) - first_));
+  out->pieces_.assign(out->first_ > first_ ? first_piece_of(out->first_) : pieces_.begin(),
+                      first_piece_of(stop));
+  out->rested_at = rested_at;
+  out->jumps_until_ = jumps_until_;
+  return out;
+}
+
 std::shared_ptr<Segment> Segment::restarted() const {
   auto segment = std::make_shared<Segment>(begin, epoch);
   segment->first_ = first_;

@@ -132,6 +132,8 @@ class Segment {
   void forget(std::int64_t before);
   // Returns a copy that predicts the same motion from `stamp` on, without the older odometry.
   std::shared_ptr<Segment> tail(double stamp) const;
+  // Returns a copy that gives the same locations, turn sources and recent twists between two timestamps.
+  std::shared_ptr<Segment> excerpt(double from, double to) const;
   // Returns an empty segment with the same identity and the same first keyframe.
   std::shared_ptr<Segment> restarted() const;
 

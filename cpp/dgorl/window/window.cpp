@@ -14,20 +14,15 @@ constexpr double kShortDelay = 0.1;
 // often measure all peers at the same time.
 class Sensors {
  public:
-  Sensors(const Member& member, const Window::Span& span, double limit, double delay)
+  Sensors(const Member& member, const Segment& segment, const Window::Span& span, double delay)
       : member_(member),
+        segment_(segment),
         span_(span),
-        until_(member.segment->covered_until(limit)),
         calibration_(member.calibration),
         delay_(delay > kShortDelay ? delay : 0.0) {
     if (delay == delay_) return;
     if (!calibration_) calibration_.emplace();
     calibration_->lag += delay;
-  }
-
-  bool covers(double stamp) const {
-    const std::int64_t keyframe = keyframe_before(stamp);
-    return stamp <= until_ && keyframe >= span_.first && keyframe < span_.first + span_.count;
   }
 
   // Appends one end of a measurement, and returns the antenna height. Bearings use no antenna and return 0.
@@ -46,27 +41,27 @@ class Sensors {
  private:
   // Finds the keyframe before a timestamp, and the body's pose and twist relative to it.
   void move_to(double stamp) {
-    const Segment& segment = *member_.segment;
-    const Location at = segment.locate(stamp);
+    const Location at = segment_.locate(stamp);
     const double since = stamp - static_cast<double>(at.keyframe) / kKeyframesPerSecond;
-    const bool gyro = segment.uses_gyro(stamp);
-    const TurnSource source = segment.turn_source(gyro, stamp);
-    twist_ = segment.recent_twist(stamp - delay_);
+    const bool gyro = segment_.uses_gyro(stamp);
+    const TurnSource source = segment_.turn_source(gyro, stamp);
+    twist_ = segment_.recent_twist(stamp - delay_);
     const bool stands = is_stalled(member_.accidents, at.keyframe);
-    const bool senses_turn = gyro || segment.is_gyro_aided;
+    const bool senses_turn = gyro || segment_.is_gyro_aided;
     const Vector3 offset = stands ? in_stall(at.offset.vec(), senses_turn) : at.offset.vec();
     if (stands) twist_ = in_stall(twist_, senses_turn);
     body_ = calibration_ ? calibration_->with_turn_from(source).sensor_pose(offset, since, twist_) : offset;
     if (delay_ > 0.0 && !stands)
-      body_ = (Pose(body_.data()) * segment.earlier_pose(stamp, stamp - delay_)).vec();
+      body_ = (Pose(body_.data()) * segment_.earlier_pose(stamp, stamp - delay_)).vec();
     keyframe_ = at.keyframe;
     stamp_ = stamp;
   }
 
   const Member& member_;
+  const Segment& segment_;
   Window::Span span_;
   std::int64_t keyframe_ = 0;
-  double until_, stamp_ = std::numeric_limits<double>::quiet_NaN();
+  double stamp_ = std::numeric_limits<double>::quiet_NaN();
   std::optional<OdometryCalibration> calibration_;
   double delay_;
   Vector3 body_ = Vector3::Zero(), twist_ = Vector3::Zero();
@@ -115,7 +110,8 @@ double height_slope(const Component& component, const Source& source, double val
   return slope / source.unit * std::min(std::abs(height) / std::max(distance, Range::kNearest), 1.0);
 }
 
-Window::Window(std::shared_ptr<const Component> of, double low, double limit) : component(std::move(of)) {
+Window::Window(std::shared_ptr<const Component> of, double low, double limit)
+    : component(std::move(of)), limit_(limit) {
   const std::vector<Member>& members = component->members;
   std::size_t size = 1;
   base = std::numeric_limits<std::int64_t>::max();
@@ -135,7 +131,7 @@ Window::Window(std::shared_ptr<const Component> of, double low, double limit) : 
     first_beacon_pose.push_back(-1);
     initial.push_back(Vector3::Zero());
   }
-  for (const Source& source : component->sources) measurements.push_back(read(source, low, limit));
+  copy_unread(low);
   for (std::size_t k = 0; k < component->links.size(); ++k) add_link(k, limit);
 }
 
@@ -189,56 +185,93 @@ void Window::add_link(std::size_t number, double limit) {
   relative_poses.j.push_back(j), relative_poses.at_j.push_back(at_j);
 }
 
+void Window::copy_unread(double low) {
+  double delay = 0.0;
+  for (const Source& source : component->sources) {
+    unread_.rows.push_back(select(source, low));
+    delay = std::max(delay, source.delay);
+  }
+  for (const Member& member : component->members) {
+    const double first = static_cast<double>(member.first) / kKeyframesPerSecond;
+    unread_.segments.push_back(member.segment->excerpt(std::max(first, low) - delay, limit_));
+  }
+}
+
 // Collects the measurements between members at times that the odometry of both covers.
-Measurements Window::read(const Source& source, double low, double limit) const {
-  Measurements out;
+std::vector<Window::Row> Window::select(const Source& source, double low) const {
   const auto [first, last] =
-      source.table->between(std::max(low, static_cast<double>(base) / kKeyframesPerSecond), limit);
-  if (first == last) return out;
-  std::vector<Sensors> sensors;
+      source.table->between(std::max(low, static_cast<double>(base) / kKeyframesPerSecond), limit_);
+  if (first == last) return {};
+  std::vector<double> covered_until;
   std::vector<int> members;  // maps a segment's number to its member index
   for (std::size_t k = 0; k < spans.size(); ++k) {
-    const Member& member = component->members[k];
-    sensors.emplace_back(member, spans[k], limit, source.delay);
-    if (member.segment->number < 0) continue;
-    members.resize(std::max<std::size_t>(members.size(), member.segment->number + 1), -1);
-    members[member.segment->number] = static_cast<int>(k);
+    const Segment& segment = *component->members[k].segment;
+    covered_until.push_back(segment.covered_until(limit_));
+    if (segment.number < 0) continue;
+    members.resize(std::max<std::size_t>(members.size(), segment.number + 1), -1);
+    members[segment.number] = static_cast<int>(k);
   }
   const auto member_at = [&](const End& end) {
     return static_cast<std::size_t>(end.segment) < members.size() ? members[end.segment] : -1;
   };
+  const auto covers = [&](int member, double stamp) {
+    if (member < 0 || stamp > covered_until[member]) return false;
+    const std::int64_t pose = keyframe_before(stamp) - spans[member].first;
+    return pose >= 0 && pose < spans[member].count;
+  };
   std::vector<const Measurement*> inside;
   inside.reserve(last - first);
-  for (auto row = first; row != last; ++row) {
-    const int a = member_at(row->a), b = a < 0 ? -1 : member_at(row->b);
-    if (b >= 0 && sensors[a].covers(row->stamp) && sensors[b].covers(row->stamp)) inside.push_back(&*row);
-  }
-  reserve(inside.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
-  for (Ends* ends : {&out.a, &out.b}) reserve(inside.size(), ends->pose, ends->at, ends->body, ends->twist);
+  for (auto row = first; row != last; ++row)
+    if (covers(member_at(row->a), row->stamp) && covers(member_at(row->b), row->stamp))
+      inside.push_back(&*row);
   const std::vector<char> is_stale = find_stale(inside, *source.table);
-  for (std::size_t k = 0; k < inside.size(); ++k) {
-    const Measurement* row = inside[k];
-    const int a = member_at(row->a), b = member_at(row->b);
-    const RowKey key = key_of(*row, &source - component->sources.data());
-    if (is_stale[k] || component->is_left_out(key)) {
-      out.discarded.push_back({a, b, row->stamp, is_stale[k] != 0});
+  std::vector<Row> out;
+  out.reserve(inside.size());
+  for (std::size_t k = 0; k < inside.size(); ++k)
+    out.push_back({*inside[k], member_at(inside[k]->a), member_at(inside[k]->b), is_stale[k] != 0});
+  return out;
+}
+
+const Measurements& Window::measurements(std::size_t source) const {
+  if (measurements_.empty()) {
+    std::vector<Measurements> all;
+    for (std::size_t k = 0; k < unread_.rows.size(); ++k) all.push_back(read(k));
+    measurements_ = std::move(all);
+    unread_ = {};
+  }
+  return measurements_.at(source);
+}
+
+Measurements Window::read(std::size_t number) const {
+  const Source& source = component->sources[number];
+  const std::vector<Row>& rows = unread_.rows[number];
+  std::vector<Sensors> sensors;
+  for (std::size_t k = 0; k < spans.size(); ++k)
+    sensors.emplace_back(component->members[k], *unread_.segments[k], spans[k], source.delay);
+  Measurements out;
+  reserve(rows.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
+  for (Ends* ends : {&out.a, &out.b}) reserve(rows.size(), ends->pose, ends->at, ends->body, ends->twist);
+  for (const auto& [row, a, b, is_stale] : rows) {
+    const RowKey key = key_of(row, number);
+    if (is_stale || component->is_left_out(key)) {
+      out.discarded.push_back({a, b, row.stamp, is_stale});
       continue;
     }
-    const double inflation = std::sqrt(1.0 + source.correlated_share * (row->result.correlated - 1.0));
-    const bool antennas = source.type != FactorType::kBearing && row->a.antenna != kOrigin;
-    out.stamp.push_back(row->stamp);
-    out.value.push_back(source.scale * (row->value - row->result.asymmetry - source.offset(a, b)));
-    out.sigma.push_back(row->sigma * source.noise(a, b) * inflation);
-    out.height.push_back(sensors[a].append(row->a, row->stamp, antennas, out.a) -
-                         sensors[b].append(row->b, row->stamp, antennas, out.b));
+    const double inflation = std::sqrt(1.0 + source.correlated_share * (row.result.correlated - 1.0));
+    const bool antennas = source.type != FactorType::kBearing && row.a.antenna != kOrigin;
+    out.stamp.push_back(row.stamp);
+    out.value.push_back(source.scale * (row.value - row.result.asymmetry - source.offset(a, b)));
+    out.sigma.push_back(row.sigma * source.noise(a, b) * inflation);
+    out.height.push_back(sensors[a].append(row.a, row.stamp, antennas, out.a) -
+                         sensors[b].append(row.b, row.stamp, antennas, out.b));
     out.antennas.push_back(static_cast<std::int64_t>(key[4]));
-    out.nlos.push_back(row->nlos);
+    out.nlos.push_back(row.nlos);
     out.key.push_back(key);
     const std::vector<Height>&heights_a = component->members[a].heights,
           &heights_b = component->members[b].heights;
     if (!antennas || (heights_a.empty() && heights_b.empty())) continue;
-    const Height first = height_at(heights_a, row->stamp, limit),
-                 second = height_at(heights_b, row->stamp, limit);
+    const Height first = height_at(heights_a, row.stamp, limit_),
+                 second = height_at(heights_b, row.stamp, limit_);
     out.height.back() += first.z - second.z;
     const double slope = height_slope(*component, source, out.value.back(), out.height.back());
     out.sigma.back() =

@@ -170,6 +170,9 @@ struct Window {
   std::int64_t index(std::int64_t member, std::int64_t keyframe) const;
   // Returns the member that a pose belongs to, or -1 for the world.
   int member_of(std::int64_t pose) const { return owners_[pose]; }
+  // Returns the measurements of one source. Most updates never ask for them, so the first call computes them.
+  // Two threads must not call this at once.
+  const Measurements& measurements(std::size_t source) const;
 
   std::shared_ptr<const Component> component;
   std::vector<Span> spans;
@@ -179,15 +182,31 @@ struct Window {
   std::vector<std::int64_t> from, to;  // pose indices of the odometry factors, ordered by member
   std::vector<Vector3> delta;
   std::vector<Matrix3> information;
-  std::vector<Measurements> measurements;  // one entry per source
   RelativePoses relative_poses;
 
  private:
+  // A copy of a row of a table, with the members at its ends.
+  struct Row {
+    Measurement measured;
+    int a, b;
+    bool is_stale;
+  };
+  // What the measurements are computed from.
+  struct Unread {
+    std::vector<std::vector<Row>> rows;                    // for each source
+    std::vector<std::shared_ptr<const Segment>> segments;  // for each member
+  };
+
   void add_member(const Member& member);
-  Measurements read(const Source& source, double low, double limit) const;
+  void copy_unread(double low);
+  std::vector<Row> select(const Source& source, double low) const;
+  Measurements read(std::size_t number) const;
   void add_link(std::size_t number, double limit);
 
+  double limit_;
   std::vector<int> owners_;
+  mutable Unread unread_;
+  mutable std::vector<Measurements> measurements_;  // one entry per source, or none before they are read
 };
 
 }  // namespace dgorl

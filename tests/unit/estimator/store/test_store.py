@@ -13,13 +13,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi
+from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi, _core
 from dgorl.comparison.baselines.ends import antennas_of
 from dgorl.configuration import merge
+from dgorl.estimator.graph.component import Component, PoseSequence
+from dgorl.estimator.graph.window import load_into_core
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS
 from dgorl.measurements import Measurement
+from dgorl.sensing.kinds import KINDS
 
 COVARIANCE = (0.01, 0.0, 0.0, 0.01, 0.0, 0.001)
 MEASUREMENTS: tuple[Measurement, ...] = (
@@ -173,3 +176,19 @@ def test_a_rewind_detaches_measurements_from_removed_segments() -> None:
     store = filled_store([*steps, Range("a", "b", 0.5, 2.0)], (), {})
     store.rewind(1.0)
     assert store.tables["range"].between(-inf, inf).segment_b.tolist() == [-1]
+
+
+def test_a_window_keeps_its_measurements_when_the_store_changes() -> None:
+    def build_window(store: MeasurementStore) -> _core.Window:
+        paths = {segment.key: PoseSequence(2, np.zeros((4, 3))) for segment in store.view.segments}
+        return load_into_core(store.view, Component(paths)).window(1.0, 3.0)
+
+    def read(window: _core.Window) -> list[list[object]]:
+        return [[column.tolist() for column in window.measurements(k)] for k in range(len(KINDS))]
+
+    store = filled_store(MEASUREMENTS, (), {})
+    expected = read(build_window(store))
+    window = build_window(store)
+    store.forget(3.0)
+    assert all(expected)
+    assert read(window) == expected
