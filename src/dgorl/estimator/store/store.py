@@ -220,8 +220,12 @@ class MeasurementStore:
         """
         if (kind := BY_CLASS.get(of_class)) is not None:
             table = self.tables[kind.name]
-            old = bisect.bisect_right(measured, table.newest, key=_STAMP)
-            return [m for m in measured[:old] if not any(map(table.has, self._calibrate(kind, [m])))] + measured[old:]
+            author = attrgetter(kind.fields[kind.author])
+            return [
+                m
+                for m in measured
+                if m.stamp > table.newest_of.get(author(m), -inf) or not any(map(table.has, self._calibrate(kind, [m])))
+            ]
         if issubclass(of_class, Movement):
             ends = self.driven
             return [m for m in measured if (m.robot in ends and m.end > ends[m.robot][1]) or not self._has(m)]

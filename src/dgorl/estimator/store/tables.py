@@ -77,6 +77,8 @@ class Table:
         self.core = _core.Table(link_model)
         self.newest = -inf
         """An upper bound on the timestamps of the rows, in seconds."""
+        self.newest_of: dict[str, float] = {}
+        """The same bound for the rows of each measuring robot."""
         self._numbers: NDArray[np.int64] | None = None
         """In a view of some segments, the new number of each segment, or −1 if it is hidden.
 
@@ -103,6 +105,8 @@ class Table:
             return inf
         stamps = set(map(_STAMP, measurements))
         self.newest = max(self.newest, *stamps)
+        for author, stamp in dict(map(itemgetter(self._author, 0), sorted(measurements, key=_STAMP))).items():
+            self.newest_of[author] = max(stamp, self.newest_of.get(author, -inf))
         if self._thinning > 0:
             return self._take(measurements)
         if (
