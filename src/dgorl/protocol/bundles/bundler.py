@@ -51,6 +51,12 @@ CONTIGUOUS_S = 1e-6
 SHORTEST_PART_S = 1e-4
 """Odometry is not split into parts that are shorter than this many seconds."""
 
+LONGEST_FUSED_SUBSTEP_S = 0.1
+"""Within a longer substep, the path also depends on when the gyro turned, so each row needs its own fusion."""
+
+LARGEST_COMPOSED_TURN = 0.2
+"""The wheels' turn in radians up to which it hardly changes the length of a composed step, even if it is wrong."""
+
 FIX_MEMORY_S = 5.0
 """Sent fixes are remembered this long, so that no others of the same second follow."""
 
@@ -178,10 +184,20 @@ class Bundler:
                 self._waiting.append(row)
             else:
                 odometry.append(row)
-        fused = self._gyro.fuse(odometry)
+        fused = self._gyro.fuse(self._compose_for_gyro(odometry))
         while self._gyro.breaks:
             self.note_kidnapping(self._gyro.breaks.pop())
         return [*fused, *others]
+
+    def _compose_for_gyro(self, rows: list[OdometryRow]) -> list[OdometryRow]:
+        """Return odometry that is already composed where that is safe, so that the gyro is checked once per substep."""
+        if not (self._gyro.has_gyro and 0.0 < self._substep <= LONGEST_FUSED_SUBSTEP_S):
+            return rows
+        if self._moved or any(row.start < self._kidnapped_at for row in rows):
+            return rows
+        merged = merge_rows(sorted(rows, key=lambda m: (m.start, m.end)), self._substep)
+        turns = (abs(row.dtheta) for row in merged if isinstance(row, Displacement))
+        return merged if max(turns, default=0.0) <= LARGEST_COMPOSED_TURN else rows
 
     def _split_at(self, rows: Iterable[Measurement], now: float) -> Iterator[Measurement]:
         """Yield the measurements, with the odometry that spans ``now`` in two parts if it is composed anyway.

@@ -48,6 +48,11 @@ class GyroQueue:
         if sample.stamp != self._newest:
             _, self._second_newest, self._newest = sorted((self._second_newest, self._newest, sample.stamp))
 
+    @property
+    def has_gyro(self) -> bool:
+        """Whether any sample has arrived so far."""
+        return self._newest > -inf
+
     def is_waiting_for(self, row: Movement, now: float) -> bool:
         """Return whether the next gyro sample is expected to fall within this odometry, and may still arrive."""
         if self._second_newest == -inf or now - row.end >= MAXIMUM_WAIT_S:
@@ -58,7 +63,7 @@ class GyroQueue:
 
     def fuse(self, rows: Iterable[Movement]) -> list[Movement]:
         """Return the odometry with the gyro's turn wherever samples cover it, and unchanged elsewhere."""
-        if self._newest == -inf:
+        if not self.has_gyro:
             self.kidnappings.clear()
             return list(rows)
         return [self._fuse(row) for row in sorted(rows, key=attrgetter("start", "end"))]

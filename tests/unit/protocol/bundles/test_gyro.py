@@ -6,11 +6,13 @@ from dataclasses import replace
 
 import pytest
 
+from dgorl import se2
 from dgorl.measurements import LARGEST, Displacement, Odometry, YawRate
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.envelope import Reason, Rejected, unwrap, version_of
 from dgorl.protocol.bundles.keys import Roster, generate
 from dgorl.protocol.bundles.wire import open_sealed, seal
+from dgorl.sensing.rest import motion_of
 
 KEY = generate()
 ROSTER = Roster("lab", {"r1": KEY.public})
@@ -81,3 +83,35 @@ def test_a_kidnapping_discards_the_bias_that_a_turn_by_hand_has_left() -> None:
         bundler.add(Odometry("r1", k / 10, (k + 1) / 10, v, omega))
     bundler.note_kidnapping(11.0)
     assert odometry_of(bundler, 12.0, final=True)[-1].omega == pytest.approx(0.0, abs=1e-3)
+
+
+def fast_odometry(substep: float, wheel_rate: float) -> Bundler:
+    """Return a bundler with one second of odometry at 50 Hz and 1 m/s, in which the gyro measures 0.5 rad/s."""
+    bundler = Bundler("lab", "r1", 1, substep=substep)
+    for k in range(50):
+        bundler.add(YawRate("r1", k / 50, 0.5))
+        bundler.add(Odometry("r1", k / 50, (k + 1) / 50, 1.0, wheel_rate))
+    return bundler
+
+
+@pytest.mark.parametrize("wheel_rate", [0.0, 0.5, 1.0, 28.6])
+def test_composed_steps_follow_the_gyro_whatever_the_wheels_turn(wheel_rate: float) -> None:
+    rows = odometry_of(fast_odometry(0.1, wheel_rate), 1.0, final=True)
+    assert [row.gyro_aided for row in rows] == [True] * 10
+    assert motion_of(rows[0]) == pytest.approx(se2.arc((1.0, 0.0, 0.5), 0.1), abs=1e-4)
+
+
+def test_a_long_substep_keeps_the_time_of_a_turn_that_only_the_gyro_measures() -> None:
+    bundler = Bundler("lab", "r1", 1, substep=0.5)
+    for k in range(25):
+        bundler.add(YawRate("r1", k / 50, 1.0 if k >= 20 else 0.001 * k))
+        bundler.add(Odometry("r1", k / 50, (k + 1) / 50, 1.0, 0.0))
+    (row,) = odometry_of(bundler, 0.5, final=True)
+    assert row.dy == pytest.approx(0.006, abs=1e-3)
+
+
+def test_a_kidnapping_drops_only_the_row_that_spans_it() -> None:
+    bundler = fast_odometry(0.1, 0.5)
+    bundler.note_kidnapping(0.55)
+    rows = odometry_of(bundler, 1.0, final=True)
+    assert sum(row.end - row.start for row in rows) == pytest.approx(0.98)
