@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from collections.abc import Sequence
 
 from benchmarks.gate.teams import FAMILIES
@@ -26,6 +27,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         parser.error(f"no family is called {', '.join(sorted(unknown))}. Choose from {', '.join(FAMILIES)}.")
     if given.jobs < 1 or min(given.rounds) < 0:
         parser.error("--jobs must be at least 1, and --rounds 0 or more")
+    print("Replaying. Each figure is the change without the safeguard, and a higher score is worse.", file=sys.stderr)
     print(measure_worth(given.names or list(SWITCHES), given.rounds, given.only, given.jobs))
 
 

@@ -44,4 +44,5 @@ def _describe_offset(source: Source, x: float, y: float) -> Finding:
         what = f"the fixes of {robot} describe a frame that lies {offset} from the stated one, as a sensor's may"
         return warning(FIX, what, f"{_BETTER}; name that frame as `child_frame` in the topic map")
     what = f"the GNSS antenna of {robot} lies {offset} from its stated position in the body frame"
-    return warning(FIX, what, f"{_BETTER}; correct `gnss_antennas`, or that antenna's frame in /tf_static")
+    advice = "correct `gnss_antennas` or /tf_static for latitudes, and the fix's own antenna for x and y"
+    return warning(FIX, what, f"{_BETTER}; {advice}")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from dgorl.io.dates import date_suffix
@@ -10,6 +11,8 @@ RADIO = "radio"
 FIX = "fix"
 MOVED_WORLD = "has differed from the world frame for too long"
 DEGRADED = "differs from the odometry and ranges by far more than its stated sigma"
+OVERRULED = "contradicts the pose that an operator has set"
+MISLEADING = "gave a pose that the ranges contradicted once the robot drove"
 _GNSS_ADVICE = "check that receiver's view of the sky, and that the sigma or covariance of its fixes is not too small"
 SILENT = "has had no ranges, although another radio was within reach"
 SILENT_ADVICE = "check the power, cable and driver of that radio, and whether its antenna is covered"
@@ -61,6 +64,18 @@ def wrong_fixes(robot: str, since: float, *, is_gnss: bool = False) -> SensorFau
     """Return the fault of a robot whose fixes the team has contradicted from ``since`` seconds on."""
     advice = _GNSS_ADVICE if is_gnss else "relocalize that robot, and check its map or the pose of its dock"
     return SensorFault(robot, FIX, since, "contradicts the team's odometry and ranges", "it is not used", advice)
+
+
+def overruled_fixes(robot: str, since: float, placed: Iterable[str]) -> SensorFault:
+    """Return the fault of a robot whose fixes contradict an operator's pose of the robots ``placed``."""
+    advice = f"if that pose of {', '.join(sorted(placed))} is wrong, set it again, and otherwise relocalize {robot}"
+    return SensorFault(robot, FIX, since, OVERRULED, "it is not used", advice)
+
+
+def misleading_fixes(robot: str, since: float) -> SensorFault:
+    """Return the fault of a robot whose last fix, as from a dock, proved wrong at ``since`` seconds."""
+    advice = "check the pose of its dock, whose heading must be that of the docked robot, even if it backs in"
+    return SensorFault(robot, FIX, since, MISLEADING, "that pose is discarded", advice)
 
 
 def degraded_fixes(robot: str, since: float) -> SensorFault:

@@ -84,7 +84,7 @@ def _consumer_errors(random: np.random.Generator, stamps: Array) -> Array:
         return float(np.exp(random.uniform(*np.log(limits))))
 
     def draw_onsets(every_s: float) -> Array:
-        return random.uniform(0.0, stamps[-1], random.poisson(stamps[-1] / every_s))
+        return np.asarray(random.uniform(0.0, stamps[-1], random.poisson(stamps[-1] / every_s)))
 
     def add_large_error(begin: float, speed: float) -> None:
         is_affected = (stamps > begin) & (stamps < begin + draw(CONSUMER.large_s))

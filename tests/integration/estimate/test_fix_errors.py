@@ -77,7 +77,7 @@ def leaving_docks(turns):
 def test_reversed_headings_of_all_docks_give_no_world_pose_once_the_robots_drive(robots):
     _, estimates = leaving_docks([pi] * robots)
     assert all(each.team_pose is None for t, team in estimates.items() if t >= 30 for each in team.values())
-    assert any(blamed(team["r1"]) for team in estimates.values())
+    assert any("heading" in fault.advice for team in estimates.values() for fault in team["r1"].faults)
 
 
 def test_one_reversed_dock_does_not_cost_the_others_their_world():

@@ -84,6 +84,12 @@ def test_every_pose_raises_the_jumps_even_if_it_returns_to_the_first():
     assert_jumps_never_fall(estimates)
 
 
+def test_the_jumps_do_not_fall_when_a_relocalized_robot_changes_to_the_world_frame():
+    log = errand_log([[circles(k, 80)] for k in range(3)], off={"r3": (35.0, 40.0)})
+    estimates, _ = follow(adding(log, set_pose(log, "r1", 76.0)), "unknown")
+    assert 0 < estimates[75.0]["r3"].team_pose.jumps < estimates[80.0]["r3"].team_pose.jumps
+
+
 @cache
 def with_map_jump():
     log = circling(40)
@@ -102,7 +108,10 @@ def test_a_map_that_never_agreed_with_the_operator_is_named_and_disputes_nothing
     log = circling(40)
     estimates, _ = follow(adding(log, fixes_of(log, "r1"), set_pose(log, "r2", 10.0, ELSEWHERE)), fix_patience=5.0)
     assert all(world_error(log, each, ELSEWHERE) < RANGED_M for each in estimates[40.0].values())
-    assert blamed(estimates[40.0]["r3"]) == ["r1"]
+    (fault,) = estimates[40.0]["r3"].faults
+    assert fault.robot == "r1"
+    assert "operator" in fault.what
+    assert "if that pose of r2 is wrong" in fault.advice
 
 
 def test_a_map_that_has_agreed_with_the_operator_can_dispute_later():

@@ -76,7 +76,8 @@ class Options(RobotOptions):
     localizer: bool = False
     """Take AMCL's place for Nav2: read initialpose, and publish amcl_pose and a transform to odom that never stops."""
     transform_tolerance: Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint="")] = None  # noqa: UP045
-    """How far ahead the transform to odom is dated (default: two updates, or 1 with --localizer)."""
+    """How far ahead the transform to odom is dated, from 0.05 to 5 (default: 1 with --localizer, and two updates with
+    --team-tf)."""
     peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
     """The radius of a peer as an obstacle."""
     use_sim_time: bool = False
@@ -237,7 +238,8 @@ def _choose_frames(options: Options) -> Frames:
     own = frames.base_of(options.robot), frames.odom_of(options.robot)
     if not FRAME_NAME.fullmatch(frames.team) or frames.team in own:
         raise ConfigurationError(
-            f"--team-frame must name a new frame that all robots share, such as team or map, got {frames.team!r}"
+            f"--team-frame must name a new frame that all robots share, such as team or map, got {frames.team!r}; "
+            "it must differ from --base-frame and --odom-frame"
         )
     return frames
 

@@ -16,7 +16,14 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.tracking.verdicts import Verdicts
-from dgorl.sensing.faults import SensorFault, degraded_fixes, moved_world, wrong_fixes
+from dgorl.sensing.faults import (
+    SensorFault,
+    degraded_fixes,
+    misleading_fixes,
+    moved_world,
+    overruled_fixes,
+    wrong_fixes,
+)
 
 
 def find_verdicts(runs: Sequence[Run]) -> Verdicts:
@@ -28,20 +35,25 @@ def find_wrong_fixes(
     checkpoint: Checkpoint, verdicts: Verdicts, view: MeasurementView, now: float
 ) -> list[SensorFault]:
     """Return a fault for each robot whose present fixes the team contradicts."""
-    found = {each.key.robot: each.wrong_since for each in verdicts.wrong}
-    for robot, since in checkpoint.sources.distrusted.items():
-        is_accepted = any(each.key.robot == robot for each in verdicts.accepted)
-        # A dock's wrong heading shows only after its robot has left.
-        pause_s = STATISTICS.filter.fix_pause_s
-        recent_s = LIFE_CYCLE.left_dock_s if now - since <= pause_s else pause_s
-        if not is_accepted and robot in view.fixes and view.fixes[robot].between(now - recent_s, now):
-            found[robot] = since
-    without_heading = {each.key.robot for each in verdicts.wrong if not each.has_heading}
-    wrong = [wrong_fixes(robot, since, is_gnss=robot in without_heading) for robot, since in sorted(found.items())]
-    wrong += [
-        degraded_fixes(each.key.robot, each.degraded_since) for each in verdicts.degraded if each.key.robot not in found
-    ]
-    return wrong + [moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by]
+    found = {each.key.robot: degraded_fixes(each.key.robot, each.degraded_since) for each in verdicts.degraded}
+    distrusted = checkpoint.sources.distrusted
+    pause_s = STATISTICS.filter.fix_pause_s
+    for robot in distrusted.keys() & view.fixes.keys() - {each.key.robot for each in verdicts.accepted}:
+        since = distrusted[robot]
+        fixes = view.fixes[robot]
+        if fixes.between(max(now - pause_s, since - TRACKING.fix_outlier_s), now):
+            found[robot] = wrong_fixes(robot, since)
+        elif now - since <= pause_s and fixes.between(now - LIFE_CYCLE.left_dock_s, now):
+            found[robot] = misleading_fixes(robot, since)
+    for each in verdicts.wrong:
+        robot = each.key.robot
+        since = distrusted.get(robot, each.wrong_since)
+        if each in verdicts.objecting:
+            found[robot] = wrong_fixes(robot, since, is_gnss=not each.has_heading)
+        else:
+            found[robot] = overruled_fixes(robot, since, (key.robot for key in verdicts.by_operator))
+    moved = (moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by)
+    return [*(found[robot] for robot in sorted(found)), *moved]
 
 
 def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts, patience: float) -> Checkpoint:

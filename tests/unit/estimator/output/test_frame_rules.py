@@ -219,7 +219,8 @@ def test_a_late_reference_is_a_jump_only_if_another_robot_gave_the_frame_before(
         ({"world_since": 0.0}, [WORLD, "a"], 4),
         (SURVEYED, [WORLD, "a"], 4),
         ({"world_since": 0.0}, ["a", "c"], 2 + 4 + 8),
-        ({"world_since": 5.0}, [WORLD], 1 + 2 + 4),
+        # The counter of a world pose begins at those of its robot, so the reference does not count again.
+        ({"world_since": 5.0}, [WORLD], 1 + 4),
     ],
 )
 def test_relocalizations_count_if_the_frame_can_pass_through_them(given, peers, jumps):
