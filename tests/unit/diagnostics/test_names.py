@@ -76,7 +76,7 @@ def test_commands_warn_and_succeed(
     command: list[str], folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(folder.parent)
-    monkeypatch.setattr("dgorl.cli.commands.doctor.installation", lambda: ())
+    monkeypatch.setattr("dgorl.cli.commands.doctor.installation", lambda **_: ())
     Path("mine.yaml").write_text("odometry: {R3: skid_steer}\n")
     assert main([*command, "log", "--config", "mine.yaml"]) == 0
     printed = " ".join(capsys.readouterr().out.split())
