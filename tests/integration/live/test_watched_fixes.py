@@ -21,9 +21,11 @@ def test_the_monitor_shows_a_world_pose_and_then_a_wrong_fix(tmp_path: Path) -> 
         bench.start("r1", team).transport.is_watched = lambda: True
 
         def stand(x: float) -> dict:
-            for _ in range(40):
+            for k in range(40):
                 now = bench.now("r1")
-                bench.feed("r1", type="odometry", start=now, end=now + 0.5, v=0, omega=0)
+                # The robot drives a little and back, because a correction before any motion is followed at once.
+                speed = {10: 0.1, 11: -0.1}.get(k, 0)
+                bench.feed("r1", type="odometry", start=now, end=now + 0.5, v=speed, omega=0)
                 bench.feed("r1", type="fix", stamp=now, x=x, y=2, theta=0.5)
                 bench.run(0.5, driving=False)
                 observer.take(network.poll())
