@@ -232,6 +232,13 @@ def _stuck_at_start(number: int) -> Log:
     return _varied(number, robots=4, route="warehouse", speed=0.25, stall="r2@3:30").simulate()
 
 
+def _creeping(number: int) -> Log:
+    """Simulate a parked robot whose odometry reports a small speed, which seems to show its heading."""
+    log = _varied(number, robots=4, route="warehouse", gyro=False, stall=f"r2@0.1:{DURATION_S:g}").simulate()
+    creeps = _with_odometry(lambda m: replace(m, v=0.025, omega=0.0) if m.robot == "r2" else m)
+    return replace(log, measurements=tuple(creeps(m, 0.0) for m in log.measurements))
+
+
 def _one_beacon(number: int) -> Log:
     """Simulate robots that measure only one beacon. They may be anywhere around it, and a straight pass has a flip."""
     route = ("warehouse", "mowing")[number % 2]
@@ -296,6 +303,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "moved": _moved_while_off,
     "gyro": _faulty_gyro,
     "stuck": _stuck_at_start,
+    "creeping": _creeping,
     "beacon": _one_beacon,
     "parked": _long_break,
     "obstructed": _obstructed,
@@ -332,6 +340,7 @@ TEAMS = (
     *_alternating("gyro", 3200, 8),
     *_series("obstructed", 3600, 8, "unknown"),
     *_series("stuck", 3300, 8, "unknown"),
+    *_series("creeping", 3800, 8, "unknown"),
     *_series("beacon", 3400, 8, "unknown"),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.

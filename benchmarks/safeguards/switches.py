@@ -63,6 +63,9 @@ SWITCHES: Mapping[str, Switch] = {
     "parting": Switch(
         "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "parting:find_groups"
     ),
+    "handover": Switch(
+        "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, ("creeping",)
+    ),
     "mismatch": Switch(
         "The widening for a mismatch",
         {"tracking.tuning:TRACKING.widening_sigmas": 1e3},

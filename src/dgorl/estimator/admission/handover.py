@@ -26,7 +26,6 @@ from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.range import OFFSET
-from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -94,7 +93,7 @@ def _spread_by_noise(step: Step, component: Component, window: Window, rows: Ind
             window = whole
             of_excess[sorted(blocked), :2] = _core.EXCESS_SIGMA_M**2
     of_graph = native.covariance(window.problem, window.problem.initial, rows)
-    return np.asarray(STATISTICS.optimism_factor * of_graph + np.diag(of_excess.ravel()))
+    return np.asarray(ADMISSION.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
 
 
 def _find_measured(window: Window) -> set[int]:

@@ -35,8 +35,6 @@ class OutputTuning:
     """A clear range errs by at most this many of its σ, plus this much for its slow error and its unknown offset."""
     chain_lever_arm_m: float = 20.0
     """The lever arm in meters that converts heading σ to position σ when chains of relative poses are compared."""
-    searched_variance_factor: float = 9.0
-    """The factor on the covariance of a pose that only the search has, because its graph ignores slow errors."""
     kept_frame_poses: int = 32
     """This many announced poses of a robot are kept, which is enough for updates that are 15 s behind."""
     reference_return_s: float = 60.0

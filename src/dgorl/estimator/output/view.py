@@ -10,6 +10,7 @@ from math import hypot, inf, radians, sqrt
 import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
+from dgorl.estimator.admission.tuning import ADMISSION
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
@@ -25,7 +26,6 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
-from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -482,9 +482,9 @@ def _as_relative(mode: PeerHypothesis) -> Relative:
 
 
 def _widen_searched(mode: PeerHypothesis) -> Relative:
-    """Return a pose that only the search has. A graph's covariance is too small, so it is widened."""
+    """Return a pose that only the search has. A graph's covariance is too small, so it is widened as in a handover."""
     pose, covariance, tangent = _as_relative(mode)
-    factor = OUTPUT.searched_variance_factor
+    factor = ADMISSION.replay_variance_factor
     return limit_to_uniform_heading(Relative(pose, factor * covariance, factor * tangent))
 
 
