@@ -114,6 +114,13 @@ def test_a_map_that_never_agreed_with_the_operator_is_named_and_disputes_nothing
     assert "if that pose of r2 is wrong" in fault.advice
 
 
+def test_an_operator_overrules_several_maps():
+    log = circling(30)
+    maps = fixes_of(log, "r1"), fixes_of(log, "r3")
+    estimates, _ = follow(adding(log, *maps, set_pose(log, "r2", 10.0, ELSEWHERE)))
+    assert all(world_error(log, each["r2"], ELSEWHERE) < RANGED_M for t, each in estimates.items() if t > 10)
+
+
 def test_a_map_that_has_agreed_with_the_operator_can_dispute_later():
     log, jumping = with_map_jump()
     estimates, _ = follow(adding(jumping, set_pose(log, "r2", 3.0)))

@@ -102,7 +102,7 @@ def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
         if source.has_heading and is_silent and any(0.0 <= onset - source.stamp <= pause_s for onset in onsets):
             misled.add(source.key.robot)
     sound = {each.key.robot for each in verdicts.accepted} - misled
-    is_current = any(now - each.stamp <= TRACKING.fix_outlier_s for each in verdicts.accepted)
+    is_current = any(now - each.stamp <= TRACKING.fix_outlier_s for each in (*verdicts.accepted, *verdicts.wrong))
     return len(misled) > max(len(sound), 1) and not is_current and not verdicts.is_surveyed
 
 
