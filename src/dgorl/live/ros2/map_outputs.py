@@ -14,7 +14,7 @@ from dgorl.live.ros2.map_pose import MapPose, find_world_pose
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.ros2.team_transform import TeamTransform, place
+from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import Report
 from dgorl.logs.bags.mapping import AMCL_TOPIC
 from dgorl.measurements import WORLD
@@ -83,7 +83,7 @@ class MapOutputs:
                 self._pose = None
                 source = TransformSource.OTHER
             elif found is not None and T_odom_ego is not None:
-                self._pose = MapPose(place(found.pose, T_odom_ego, report.stamp), found.tangent)
+                self._pose = MapPose(find_origin(found.pose, T_odom_ego, report.stamp), found.tangent)
                 self._estimated_at = report.stamp
                 source = TransformSource.ESTIMATE
             else:
@@ -109,18 +109,18 @@ class MapOutputs:
             self._warn_if_stalled(now)
             if self._pose is None or abs(now - self._published_at) < self.interval / 2:
                 return
-            travel = self._inputs.own_travel(self._pose.placement.stamp)
+            travel = self._inputs.own_travel(self._pose.origin.stamp)
             if travel is not None:
                 self._pose = self._pose.follow(travel, self._settings.motion)
             # TF answers only between two transforms, so the first one needs a predecessor.
             is_first = not 0 <= now - self._published_at < inf
-            self._transform.publish(self._pose.placement, now, since=now - LARGEST_GAP_S if is_first else None)
+            self._transform.publish(self._pose.origin, now, since=now - LARGEST_GAP_S if is_first else None)
             self._published_at = now
             if self._has_pose_topic:
                 self._publish_pose(self._pose, now)
 
     def _publish_pose(self, pose: MapPose, now: float) -> None:
-        _, stamp, T_map_ego = pose.placement
+        _, stamp, T_map_ego = pose.origin
         unseen_s = now - stamp if now - stamp > LARGEST_GAP_S else 0.0
         if self._estimated_at <= self._moved_at <= now:
             pose = pose.as_unknown()

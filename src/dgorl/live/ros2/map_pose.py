@@ -15,7 +15,7 @@ from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
 from dgorl.live.ros2.messages import UNKNOWN_VARIANCE, noise_rates
 from dgorl.live.ros2.odometry_frames import Travel
-from dgorl.live.ros2.team_transform import Placement, place
+from dgorl.live.ros2.team_transform import OdomOrigin, find_origin
 from dgorl.live.telemetry.report import Report, estimates_of
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -40,26 +40,26 @@ def find_world_pose(report: Report) -> Step | None:
 
 @dataclass(frozen=True)
 class MapPose:
-    """The placement of ``odom`` in the world, and the covariance (3, 3) of the right perturbation of the robot."""
+    """The origin of ``odom`` in the world, and the covariance (3, 3) of the right perturbation of the robot."""
 
-    placement: Placement
+    origin: OdomOrigin
     tangent: Array
 
     def follow(self, travel: Travel, motion: Motion) -> MapPose:
         """Return the pose at the end of the odometry that has arrived since this one."""
-        T_world_odom, stamp, T_world_ego = self.placement
+        T_world_odom, stamp, T_world_ego = self.origin
         duration = travel.end - stamp
         if travel.T_odom_start is None:  # The odometry has lost its earlier poses.
-            placement = Placement(T_world_odom, travel.end, se2.compose(T_world_odom, travel.T_odom_end))
-            return MapPose(placement, self.tangent + _unseen_motion(abs(duration), motion))
+            origin = OdomOrigin(T_world_odom, travel.end, se2.compose(T_world_odom, travel.T_odom_end))
+            return MapPose(origin, self.tangent + _unseen_motion(abs(duration), motion))
         if duration <= 0:
-            return replace(self, placement=place(T_world_ego, travel.T_odom_start, stamp))
+            return replace(self, origin=find_origin(T_world_ego, travel.T_odom_start, stamp))
         step = se2.between(travel.T_odom_start, travel.T_odom_end)
         tangent = move_covariance(self.tangent, step)
         if np.abs(step).max() > STATIONARY:
             twist = (se2.log(step) / duration).tolist()
             tangent = tangent + np.diag(noise_rates(twist, motion, has_gyro=False)) * duration
-        return MapPose(place(se2.compose(T_world_ego, step), travel.T_odom_end, travel.end), tangent)
+        return MapPose(find_origin(se2.compose(T_world_ego, step), travel.T_odom_end, travel.end), tangent)
 
     def as_unknown(self) -> MapPose:
         """Return the same pose with the covariance of a robot that may be anywhere."""
@@ -68,7 +68,7 @@ class MapPose:
     def covariance_after(self, seconds: float, motion: Motion) -> Array:
         """Return the covariance (3, 3) in the axes of the world, after this long without odometry."""
         tangent = self.tangent + _unseen_motion(seconds, motion)
-        return np.asarray(rotate_covariance(self.placement.T_team_ego[2], tangent))
+        return np.asarray(rotate_covariance(self.origin.T_team_ego[2], tangent))
 
 
 def _unseen_motion(seconds: float, motion: Motion) -> Array:

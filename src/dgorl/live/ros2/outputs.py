@@ -16,7 +16,7 @@ from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
-from dgorl.live.ros2.team_transform import TeamTransform, place
+from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report, estimates_of, without_expired
 from dgorl.measurements import WORLD
 
@@ -116,7 +116,7 @@ class Outputs:
         if not settings.team_tf or settings.is_localizer or not self.team_transform.claim():
             return
         if (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
-            self.team_transform.publish(place(np.array(own.pose), T_odom_ego, report.stamp), report.updated)
+            self.team_transform.publish(find_origin(np.array(own.pose), T_odom_ego, report.stamp), report.updated)
 
     def _publish_team_odometry(self, line: Report | Prediction) -> None:
         """Publish the robot's pose in the team frame, unless a prediction has already described a later time."""

@@ -25,7 +25,7 @@ MOST_KEPT = 1000
 log = logging.getLogger("dgorl.ros2")
 
 
-class Placement(NamedTuple):
+class OdomOrigin(NamedTuple):
     """The transform ``T_team_odom`` (3,), and the robot's pose (3,) at ``stamp`` seconds that it came from."""
 
     T_team_odom: Array
@@ -33,9 +33,9 @@ class Placement(NamedTuple):
     T_team_ego: Array
 
 
-def place(T_team_ego: Array, T_odom_ego: Array, stamp: float) -> Placement:
-    """Return the placement of ``odom`` that follows from the robot's poses in both frames at ``stamp`` seconds."""
-    return Placement(se2.compose(T_team_ego, se2.inverse(T_odom_ego)), stamp, T_team_ego)
+def find_origin(T_team_ego: Array, T_odom_ego: Array, stamp: float) -> OdomOrigin:
+    """Return the origin of ``odom`` that follows from the robot's poses in both frames at ``stamp`` seconds."""
+    return OdomOrigin(se2.compose(T_team_ego, se2.inverse(T_odom_ego)), stamp, T_team_ego)
 
 
 class TeamTransform:
@@ -46,7 +46,7 @@ class TeamTransform:
         self._node = node
         self._inputs = inputs
         self._topic = resolve(settings.tf_topic, settings.namespace)
-        self._published: deque[tuple[float, Placement]] = deque(maxlen=MOST_KEPT)
+        self._published: deque[tuple[float, OdomOrigin]] = deque(maxlen=MOST_KEPT)
         self._lock = threading.Lock()
         self._has_explained = False
 
@@ -59,15 +59,15 @@ class TeamTransform:
         self._has_explained = True
         return False
 
-    def publish(self, placement: Placement, now: float, *, since: float | None = None) -> None:
+    def publish(self, origin: OdomOrigin, now: float, *, since: float | None = None) -> None:
         """Publish a transform that is valid for the tolerance after ``now`` seconds, and also at ``since``."""
         date = now + self._settings.transform_tolerance + 2 * MARGIN_S
         dates = [date] if since is None else [since, date]
         with self._lock:
-            self._published.append((date, placement))
+            self._published.append((date, origin))
             while not now - KEPT_S <= self._published[0][0] <= date + KEPT_S:
                 self._published.popleft()
-            self._send((each, placement.T_team_odom) for each in dates)
+            self._send((each, origin.T_team_odom) for each in dates)
 
     def correct(self, before: float, after: float) -> None:
         """Move the transform to the new origin of ``odom``, which was reset between two times in seconds.
@@ -82,7 +82,7 @@ class TeamTransform:
             if (T_odom_ego := self._inputs.odometry_pose(self._settings.robot, last.stamp)) is None:
                 return
             old = next((each for _, each in reversed(self._published) if each.stamp < after), last)
-            corrected = place(last.T_team_ego, T_odom_ego, last.stamp)
+            corrected = find_origin(last.T_team_ego, T_odom_ego, last.stamp)
             stamps = [after, *(each + side * MARGIN_S for each in dates for side in (-1, 1))]
             self._send([(before, old.T_team_odom), *((stamp, corrected.T_team_odom) for stamp in stamps)])
             self._published[-1] = date, corrected
