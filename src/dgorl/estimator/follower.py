@@ -9,7 +9,7 @@ from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import Origin, Proposal, admit, readmit_restarted
-from dgorl.estimator.fixes.placing import Placed, place_by_fixes
+from dgorl.estimator.fixes.outcome import FixOutcome, apply_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
@@ -39,7 +39,7 @@ class Follower:
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
     coasting: Sequence[Track] = ()
-    _placed: dict[int, Placed] = field(default_factory=dict, init=False)
+    _outcomes: dict[int, FixOutcome] = field(default_factory=dict, init=False)
     """What the fixes up to each whole second have made of the tracks."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
     """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
@@ -48,7 +48,7 @@ class Follower:
         """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
         if self._started is not None and since <= self._started[1]:
             self._started = None
-        self._placed = {second: placed for second, placed in self._placed.items() if second < since}
+        self._outcomes = {second: outcome for second, outcome in self._outcomes.items() if second < since}
 
     def free(self) -> None:
         """Free the caches, which only speed up further runs."""
@@ -62,11 +62,11 @@ class Follower:
 
     def run_coasting(self, step: Step, failures: Failures) -> list[Run]:
         """Return each coasting track at the time of ``step``. Call ``run`` first."""
-        return _run_each(step.view, self.placed_at(step.now).coasting, (), step.now, failures)
+        return _run_each(step.view, self.outcome_at(step.now).coasting, (), step.now, failures)
 
-    def placed_at(self, now: float) -> Placed:
+    def outcome_at(self, now: float) -> FixOutcome:
         """Return what the fixes have done up to the time in seconds of the last ``run``."""
-        return self._placed.get(floor(now)) or Placed(self.tracks, self.coasting)
+        return self._outcomes.get(floor(now)) or FixOutcome(self.tracks, self.coasting)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
@@ -82,24 +82,25 @@ class Follower:
                 with failures.guard(link.robot for link in known):
                     started = self._start(view, links, stamp, now, failures)
                 self._started = inputs, stamp, started
-                self._placed.clear()
+                self._outcomes.clear()
             tracks = self._started[2]
             links = [link for link in links if link not in known]
         if view.fixes:
             begin = max((link.stamp_robot for link in known), default=self.stamp)
-            placed = Placed(tracks, self.coasting)
+            outcome = FixOutcome(tracks, self.coasting)
             for second in range(floor(begin) + 1, floor(now) + 1):
-                if second not in self._placed:
-                    self._placed[second] = self._place(replace(step, now=float(second)), placed, links, failures)
-                placed = self._placed[second]
-            tracks = placed.tracks
+                if second not in self._outcomes:
+                    then = replace(step, now=float(second))
+                    self._outcomes[second] = self._apply_fixes(then, outcome, links, failures)
+                outcome = self._outcomes[second]
+            tracks = outcome.tracks
         return _run_each(view, tracks, links, now, failures)
 
-    def _place(self, step: Step, placed: Placed, links: Sequence[Link], failures: Failures) -> Placed:
+    def _apply_fixes(self, step: Step, outcome: FixOutcome, links: Sequence[Link], failures: Failures) -> FixOutcome:
         with failures.guard(key for key in step.segments if key.robot in step.view.fixes):
             step = replace(step, valid_from=self.robots.valid_from)
-            placed = place_by_fixes(step, placed, links, self.robots, self.sources)
-        return placed
+            outcome = apply_fixes(step, outcome, links, self.robots, self.sources)
+        return outcome
 
     def _start(
         self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.fixes.placing import Placed, select_in_world
+from dgorl.estimator.fixes.outcome import FixOutcome, select_in_world
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.jumps import add_jumps, add_tag_jumps
 from dgorl.estimator.life_cycle.sources import SourceEvidence
@@ -29,7 +29,7 @@ class Followed(NamedTuple):
     alone: Sequence[Run]
     """The runs of the single robots that locate tags."""
     coasting: Sequence[Run]
-    placed: Placed
+    outcome: FixOutcome
 
     @property
     def onsets(self) -> dict[SegmentKey, float]:
@@ -43,7 +43,7 @@ def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Follo
     runs = follower.run(step, failures)
     alone = follower.run_alone(step, failures)
     coasting = follower.run_coasting(step, failures)
-    return Followed(runs, [run.conclude() for run in runs], alone, coasting, follower.placed_at(step.now))
+    return Followed(runs, [run.conclude() for run in runs], alone, coasting, follower.outcome_at(step.now))
 
 
 def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:
@@ -52,10 +52,10 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
     oldest = step.now - 2 * CHECKPOINT_INTERVAL
     restarted = {key for key, since in previous.robots.valid_from.items() if since >= oldest}
     # So are those of a component that has gained, lost or changed the world frame.
-    relocated = followed.placed.relocated
+    relocated = followed.outcome.relocated
     if step.view.has_fixes(previous.stamp - CHECKPOINT_INTERVAL, step.now):
         restarted |= select_in_world(previous.tracks) ^ select_in_world(followed.tracks) | relocated
-    jumps = add_jumps(previous, followed.placed, followed.runs, step.view.given.status)
+    jumps = add_jumps(previous, followed.outcome, followed.runs, step.view.given.status)
     tracks = (track.slide_window(step, run.loaded) for run, track in zip(followed.runs, followed.tracks, strict=True))
     concluded = replace(
         previous,

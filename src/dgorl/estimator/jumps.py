@@ -11,7 +11,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.fixes.placing import Placed
+from dgorl.estimator.fixes.outcome import FixOutcome
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.measurements import WORLD
@@ -20,15 +20,17 @@ Pair = tuple[str, str]
 """Two names in sorted order, of robots or of the world frame."""
 
 
-def add_jumps(checkpoint: Checkpoint, placed: Placed, runs: Sequence[Run], limits: StatusLimits) -> Mapping[Pair, int]:
+def add_jumps(
+    checkpoint: Checkpoint, outcome: FixOutcome, runs: Sequence[Run], limits: StatusLimits
+) -> Mapping[Pair, int]:
     """Return a checkpoint's counters with the jumps since, which known poses, fixes and the tracker have caused."""
     counts = checkpoint.jumps
     if started := [run.track.component for run in runs if run.track not in checkpoint.tracks]:
         counts = count_jumps(counts, checkpoint.best_components, started, limits)
-    if placed.jumps:
+    if outcome.jumps:
         least = {
             pair: checkpoint.jumps.get(pair, _first_count(checkpoint.jumps, pair) - 1) + count
-            for pair, count in placed.jumps.items()
+            for pair, count in outcome.jumps.items()
         }
         counts = {**counts, **{pair: max(count, counts.get(pair, 0)) for pair, count in least.items()}}
     more = {pair: counts.get(pair, 0) + count for run in runs for pair, count in run.jumps.items()}

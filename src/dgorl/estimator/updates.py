@@ -95,7 +95,7 @@ class Updates:
         return changed(
             self._team,
             verdicts=verdicts,
-            world_replaced_at=now if self._follower.placed_at(now).relocated else checkpoint.world_replaced_at,
+            world_replaced_at=now if self._follower.outcome_at(now).relocated else checkpoint.world_replaced_at,
             faults=(*checkpoint.radios.faults, *find_wrong_fixes(checkpoint, verdicts, view, now)),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
@@ -113,7 +113,7 @@ class Updates:
         view = step.view
         now = step.now
         runs = follower.run(step, failures)
-        jumps = add_jumps(checkpoint, follower.placed_at(now), runs, view.configuration.status)
+        jumps = add_jumps(checkpoint, follower.outcome_at(now), runs, view.configuration.status)
         if follower.may_merge(step, runs):
             ended = [run.conclude() for run in runs]
             tracks, _ = merge_linked(view, ended, follower.low, now, checkpoint.robots.valid_from)

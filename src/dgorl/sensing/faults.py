@@ -66,9 +66,9 @@ def wrong_fixes(robot: str, since: float, *, is_gnss: bool = False) -> SensorFau
     return SensorFault(robot, FIX, since, "contradicts the team's odometry and ranges", "it is not used", advice)
 
 
-def overruled_fixes(robot: str, since: float, placed: Iterable[str]) -> SensorFault:
-    """Return the fault of a robot whose fixes contradict an operator's pose of the robots ``placed``."""
-    advice = f"if that pose of {', '.join(sorted(placed))} is wrong, set it again, and otherwise relocalize {robot}"
+def overruled_fixes(robot: str, since: float, relocated: Iterable[str]) -> SensorFault:
+    """Return the fault of a robot whose fixes contradict an operator's pose of the robots ``relocated``."""
+    advice = f"if that pose of {', '.join(sorted(relocated))} is wrong, set it again, and otherwise relocalize {robot}"
     return SensorFault(robot, FIX, since, OVERRULED, "it is not used", advice)
 
 

@@ -35,7 +35,7 @@ def merge_by_fixes(
     distrusted: Collection[str],
     follow: Callable[[Track], Track],
 ) -> Sequence[Track]:
-    """Return the tracks after the segments ``keys`` have joined the world with their components, where they can.
+    """Return the tracks after the segments ``keys`` have merged their components with the world, where they can.
 
     ``follow`` brings a track to the time of ``step``. The fixes of ``distrusted`` robots give no relative poses.
     """
@@ -60,7 +60,7 @@ def merge_by_fixes(
 
 
 def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[SegmentKey]) -> Track | Refusal:
-    """Return the track in which the fixes of ``keys`` have joined their component to the world, if they are enough."""
+    """Return the track that merges the component of ``keys`` with the world, if their fixes are enough."""
     component = with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
     if found is None or found.sigma > FIXES.position_sigma_m:
@@ -81,8 +81,8 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
 
 
-def join_at_fix(step: Step, own: Track | None, world: Track | None, key: SegmentKey, fix: Fix) -> Track:
-    """Return the track in which one pose has joined a robot and its component to the world, however uncertain it is.
+def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: SegmentKey, fix: Fix) -> Track:
+    """Return the track in which one pose has merged a robot and its component with the world, however uncertain it is.
 
     Raises Undetermined if the tracker cannot start from it.
     """
@@ -91,10 +91,10 @@ def join_at_fix(step: Step, own: Track | None, world: Track | None, key: Segment
     proposal = _propose(step, component, propagate_fix(step, component, key, fix), known, [own, world])
     if fix.by_operator:  # No further fixes repeat its error, and the ranges only have to confirm relative poses.
         proposal = replace(proposal, origin=Origin.OPERATOR, optimistic=None, sources=(), is_awaited=world is not None)
-    joined = admit(step.view, proposal)
-    if isinstance(joined, Refusal):
-        raise Undetermined(joined.value)
-    return joined
+    merged = admit(step.view, proposal)
+    if isinstance(merged, Refusal):
+        raise Undetermined(merged.value)
+    return merged
 
 
 def with_covariance(step: Step, track: Track) -> Component:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.estimator.fixes.alignment import fix_sigma
-from dgorl.estimator.fixes.merging import join_at_fix, with_covariance
+from dgorl.estimator.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.graph.component import Step
@@ -72,10 +72,10 @@ def relocate(
     replaces_world = moving is not None and world is own
     if moving is not None and replaces_world:
         moving = moving.without_world()
-    joined = join_at_fix(step, moving, staying, key, fix)
+    merged = merge_at_fix(step, moving, staying, key, fix)
     moved = set(moving.component.segments) if moving else {key}
     coasting = (each.without_world() if replaces_world else each.without(moved) for each in before.coasting)
-    return Relocation([*others, joined], list(filter(None, coasting)), {*before.moved, *moved})
+    return Relocation([*others, merged], list(filter(None, coasting)), {*before.moved, *moved})
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:

@@ -11,7 +11,7 @@ from dgorl import Configuration
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence import tracked
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
-from dgorl.estimator.fixes.placing import Placed
+from dgorl.estimator.fixes.outcome import FixOutcome
 from dgorl.estimator.following import Followed, conclude_tracking
 from dgorl.estimator.graph.component import PoseSequence, Step
 from dgorl.estimator.life_cycle.robots import Evidence, Record, Robots, State
@@ -159,7 +159,7 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
     robots = Robots({faulty: Record(State.EXCLUDED, 40.0)})
     step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, healthy)), 50.0)
     before = Checkpoint(45.0, hypothesis_sets=sets, robots=robots)
-    assert conclude_tracking(before, Followed([], [], [], [], Placed(())), None, step).hypothesis_sets == sets[1:]
+    assert conclude_tracking(before, Followed([], [], [], [], FixOutcome(())), None, step).hypothesis_sets == sets[1:]
 
 
 @pytest.mark.parametrize("cause", [None, "accident", "fault"])

@@ -20,7 +20,7 @@ from dgorl.measurements import WORLD
 
 
 @dataclass(frozen=True)
-class Placed:
+class FixOutcome:
     """The ``tracks`` and the ``coasting`` ones after the fixes up to a whole second."""
 
     tracks: Sequence[Track]
@@ -31,7 +31,7 @@ class Placed:
     """How often each robot has entered the world frame since then, and the jumps within the tracks that have ended."""
 
 
-def place_by_fixes(step: Step, before: Placed, links: Sequence[Link], robots: Robots, sources: Sources) -> Placed:
+def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: Robots, sources: Sources) -> FixOutcome:
     """Return the tracks after the fixes of the second up to the time of ``step`` have relocated and merged robots."""
     view = step.view
     now = step.now
@@ -64,7 +64,7 @@ def place_by_fixes(step: Step, before: Placed, links: Sequence[Link], robots: Ro
     jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in entered)
     for run in (run for track, run in runs.items() if track not in tracks):
         jumps.update(run.jumps)
-    return Placed(tracks, found.coasting, before.relocated.union(found.moved), jumps)
+    return FixOutcome(tracks, found.coasting, before.relocated.union(found.moved), jumps)
 
 
 def select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
