@@ -14,6 +14,8 @@ _LEAST_RAD = 0.05
 _LEAST_S = 0.1
 """Smaller errors are not worth a change of the settings."""
 _LEAST_SIGMAS = 3.0
+_LEAST_CHI_SQUARED = 11.8
+"""Two coordinates exceed this by chance as rarely as one exceeds ``_LEAST_SIGMAS``."""
 _BETTER = "DGORL estimates this, but only while the robot drives and turns"
 
 
@@ -22,7 +24,7 @@ def check_mounts(sources: Iterable[Source]) -> Iterator[Finding]:
     for source in sources:
         robot = source.key.robot
         (x, x_variance), (y, y_variance), yaw, delay = source.mount
-        if hypot(x, y) > _LEAST_M and x**2 / x_variance + y**2 / y_variance > _LEAST_SIGMAS**2 + 2.0:
+        if hypot(x, y) > _LEAST_M and x**2 / x_variance + y**2 / y_variance > _LEAST_CHI_SQUARED:
             yield _describe_offset(source, x, y)
         if _is_significant(*yaw, _LEAST_RAD):
             what = f"the headings in the fixes of {robot} are {degrees(yaw[0]):+.0f}° from its direction of travel"

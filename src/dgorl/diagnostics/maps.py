@@ -43,7 +43,7 @@ def check_maps(log: Log, configuration: Configuration) -> Iterator[Finding]:
     """Warn of each pair of robots whose ranges fit their fixes only after one robot's fixes are moved as a whole."""
     fixes: dict[str, list[Fix]] = defaultdict(list)
     for m in log.measurements:
-        if isinstance(m, Fix):
+        if isinstance(m, Fix) and not m.by_operator:
             fixes[m.robot].append(m)
     if len(fixes) < 2:
         return

@@ -71,6 +71,8 @@ def test_two_maps_that_differ_are_noticed(offset: tuple[float, float, float]) ->
     other = [Fix("r2", t, *se2.compose(offset, pose).tolist()) for t, *pose in log.truth["r2"].tolist()]
     found = check_maps(replace(log, measurements=in_order([*log.measurements, *other])), log.settings())
     assert any("maps of r1 and r2 differ" in finding.what for finding in found) == any(offset)
+    by_hand = in_order([*log.measurements, *(replace(fix, by_operator=True) for fix in other)])
+    assert not list(check_maps(replace(log, measurements=by_hand), log.settings()))
 
 
 @pytest.mark.long
