@@ -78,6 +78,8 @@ class Checkpoint:
     """When any world pose was last given up or replaced, in seconds."""
     relocated: frozenset[SegmentKey] = frozenset()
     """The segments whose world pose an operator or a correction has replaced since the previous checkpoint."""
+    ignored_poses: Mapping[str, float] = field(default_factory=dict)
+    """The timestamp of each robot's last pose from an operator, if that has had no effect."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -142,7 +144,9 @@ class Checkpoint:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
-            follower = Follower(self.stamp, self.tracks, low, self.robots, self.sources, self.alone, self.coasting)
+            follower = Follower(
+                self.stamp, self.tracks, low, self.robots, self.sources, self.alone, self.coasting, self.ignored_poses
+            )
             self._follower.append(follower)
         return self._follower[0]
 

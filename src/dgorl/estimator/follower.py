@@ -39,6 +39,7 @@ class Follower:
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
     coasting: Sequence[Track] = ()
+    ignored_poses: Mapping[str, float] = field(default_factory=dict)
     _outcomes: dict[int, FixOutcome] = field(default_factory=dict, init=False)
     """What the fixes up to each whole second have made of the tracks."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
@@ -66,7 +67,10 @@ class Follower:
 
     def outcome_at(self, now: float) -> FixOutcome:
         """Return what the fixes have done up to the time in seconds of the last ``run``."""
-        return self._outcomes.get(floor(now)) or FixOutcome(self.tracks, self.coasting)
+        return self._outcomes.get(floor(now)) or self._begin_outcome(self.tracks)
+
+    def _begin_outcome(self, tracks: Sequence[Track]) -> FixOutcome:
+        return FixOutcome(tracks, self.coasting, ignored_poses=self.ignored_poses)
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
@@ -87,7 +91,7 @@ class Follower:
             links = [link for link in links if link not in known]
         if view.fixes:
             begin = max((link.stamp_robot for link in known), default=self.stamp)
-            outcome = FixOutcome(tracks, self.coasting)
+            outcome = self._begin_outcome(tracks)
             for second in range(floor(begin) + 1, floor(now) + 1):
                 if second not in self._outcomes:
                     then = replace(step, now=float(second))

@@ -67,6 +67,7 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         jumps=add_tag_jumps(jumps, [*followed.runs, *followed.alone], step.view.given),
         sources=previous.sources.after(SourceEvidence.WORLD_MOVED, (key.robot for key in relocated), step.now),
         relocated=relocated,
+        ignored_poses=followed.outcome.ignored_poses,
         world_replaced_at=step.now if relocated else previous.world_replaced_at,
         displaced=frozenset(),
         failed=frozenset(),

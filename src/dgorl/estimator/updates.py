@@ -19,6 +19,7 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence.disputes import find_verdicts, find_wrong_fixes
 from dgorl.estimator.evidence.searched import select_blamed
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.fixes.outcome import find_ignored_poses
 from dgorl.estimator.follower import merge_linked
 from dgorl.estimator.graph.component import Step, with_links
 from dgorl.estimator.graph.propagation import TeamState, team_state
@@ -92,11 +93,14 @@ class Updates:
             with failures.guard(each.segments):
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
         verdicts = find_verdicts(runs)
+        outcome = self._follower.outcome_at(now)
+        wrong_fixes = find_wrong_fixes(checkpoint, verdicts, view, now)
+        ignored_poses = find_ignored_poses(outcome, checkpoint.members, now)
         return changed(
             self._team,
             verdicts=verdicts,
-            world_replaced_at=now if self._follower.outcome_at(now).relocated else checkpoint.world_replaced_at,
-            faults=(*checkpoint.radios.faults, *find_wrong_fixes(checkpoint, verdicts, view, now)),
+            world_replaced_at=now if outcome.relocated else checkpoint.world_replaced_at,
+            faults=(*checkpoint.radios.faults, *wrong_fixes, *ignored_poses),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
             suspects=suspects,

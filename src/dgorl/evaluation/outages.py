@@ -7,7 +7,7 @@ from typing import Any
 
 from dgorl.io.dates import date_suffix
 from dgorl.replay import Tick
-from dgorl.sensing.faults import DEGRADED, FIX, MISLEADING, MOVED_WORLD, OVERRULED, SensorFault
+from dgorl.sensing.faults import DEGRADED, FIX, MISLEADING, MOVED_WORLD, OPERATOR_POSE, OVERRULED, SensorFault
 
 Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
@@ -23,15 +23,17 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
     entries = []
     for fault, until in _join_overlaps(outages).items():
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
+        when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
         if fault.symptom == MOVED_WORLD:
-            when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
             what = f"the world frame moved to the fixes of {fault.robot} {when}, after they had differed for too long"
         elif fault.symptom == DEGRADED:
             what = f"the fixes of {fault.robot} had a far larger error than they stated {span}, and were trusted less"
         elif fault.symptom == OVERRULED:
             what = f"the fixes of {fault.robot} contradicted a pose that an operator had set {span}, and were not used"
         elif fault.symptom == MISLEADING:
-            what = f"the last fix of {fault.robot} {MISLEADING}, at t = {fault.since:.1f} s{date_suffix(fault.since)}"
+            what = f"the last fix of {fault.robot} {MISLEADING}, {when}"
+        elif fault.sensor == OPERATOR_POSE:
+            what = f"the pose that an operator had set for {fault.robot} {when} had no effect"
         elif fault.sensor == FIX:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:

@@ -9,6 +9,7 @@ from dgorl.io.dates import date_suffix
 
 RADIO = "radio"
 FIX = "fix"
+OPERATOR_POSE = "operator's pose"
 MOVED_WORLD = "has differed from the world frame for too long"
 DEGRADED = "differs from the odometry and ranges by far more than its stated sigma"
 OVERRULED = "contradicts the pose that an operator has set"
@@ -47,7 +48,7 @@ class SensorFault:
     @property
     def is_shared(self) -> bool:
         """Whether the team has found this fault, so that every robot reports it."""
-        return self.is_silence or self.sensor == FIX
+        return self.is_silence or self.sensor in (FIX, OPERATOR_POSE)
 
     @property
     def kind(self) -> tuple[str, str, str]:
@@ -87,3 +88,9 @@ def moved_world(robot: str, stamp: float) -> SensorFault:
     """Return the fault of a robot whose fixes the world frame follows from ``stamp`` seconds on."""
     advice = "check that robot's localization, because all world poses were wrong either before this time or after it"
     return SensorFault(robot, FIX, stamp, MOVED_WORLD, "the world frame has moved to it", advice)
+
+
+def ignored_pose(robot: str, stamp: float) -> SensorFault:
+    """Return the fault of the pose that an operator has set at ``stamp`` seconds, and that has had no effect."""
+    advice = "check that this robot is switched on and sends odometry, and then set its pose again"
+    return SensorFault(robot, OPERATOR_POSE, stamp, "has had no effect", "the robot's pose is unchanged", advice)

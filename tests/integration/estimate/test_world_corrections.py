@@ -8,7 +8,10 @@ import numpy as np
 import pytest
 
 from dgorl import Fix, MeasurementError, Status, TeamFrameStatus, se2, smooth
+from dgorl.errors import Undetermined
+from dgorl.evaluation.outages import describe_outages
 from dgorl.measurements import known_at
+from dgorl.sensing.faults import OPERATOR_POSE
 from tests.support.driven import LOCATED, PERIOD, delayed_estimates
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest
 from tests.support.fixes import RANGED_M, adding, blamed, circling, fixes_of, world_error
@@ -49,6 +52,7 @@ def test_a_parked_robot_has_the_pose_of_rviz_at_once_and_keeps_it(stamp):
     assert all(world_error(log, each, ELSEWHERE) < 0.01 for each in later)
     assert len({each.team_pose.jumps for each in later}) == 1
     assert estimates[40.0]["r1"].team_pose is None
+    assert not any(each.faults for each in later)
 
 
 def test_a_parked_team_gets_its_poses_one_by_one_and_a_slip_of_the_hand_moves_only_one_robot():
@@ -139,6 +143,28 @@ def test_a_robot_out_of_reach_does_not_move_one_that_has_its_own_map():
     lost = fixes_of(log, "r3", 0, 20, frame=ELSEWHERE)
     estimates, _ = follow(adding(log, fixes_of(log, "r1"), lost, set_pose(log, "r3", 20.0)), "unknown")
     assert all(world_error(log, estimates[30.0][robot]) < 0.2 for robot in ("r1", "r3"))
+
+
+@pytest.mark.parametrize("stays", [False, True])
+def test_a_pose_on_a_robot_that_is_switched_off_is_reported_until_another_takes_effect(stays):
+    log = errand_log([[rest(40)]] * 3, off={"r3": (5.0, 25.0)})
+    posed = adding(log, set_pose(log, "r3", 10.5, ELSEWHERE), set_pose(log, "r3", 30.5))
+    estimates, _ = follow(posed, "known", period=1.0, motion={"stays_when_off": stays})
+    reported = [t for t, each in estimates.items() if any(fault.sensor == OPERATOR_POSE for fault in each["r1"].faults)]
+    assert reported == list(range(14, 31))
+    (entry,) = describe_outages(dict.fromkeys(estimates[14.0]["r1"].faults, 30.0))
+    assert entry["what"] == "the pose that an operator had set for r3 at t = 10.5 s had no effect"
+    assert world_error(log, estimates[40.0]["r3"]) < 0.2
+
+
+def test_a_pose_that_the_tracker_cannot_take_is_reported_for_a_minute(monkeypatch):
+    def refuse(*_):
+        raise Undetermined("the merge is refused")
+
+    monkeypatch.setattr("dgorl.estimator.fixes.relocation.merge_at_fix", refuse)
+    log = parked(70)
+    estimates, _ = follow(adding(log, set_pose(log, "r2", 2.0)), "known", period=5.0)
+    assert [t for t, each in estimates.items() if each["r2"].faults] == list(range(5, 61, 5))
 
 
 def test_a_late_pose_gives_the_same_estimate_as_a_punctual_one():

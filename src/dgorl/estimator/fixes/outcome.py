@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import readmit_restarted
 from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.fixes.relocation import Relocation, find_correction, relocate
+from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Link, Step
 from dgorl.estimator.life_cycle.robots import Robots, State
 from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.measurements import WORLD
+from dgorl.sensing.faults import SensorFault, ignored_pose
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,8 @@ class FixOutcome:
     """The segments whose world pose has been replaced since the checkpoint."""
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """How often each robot has entered the world frame since then, and the jumps within the tracks that have ended."""
+    ignored_poses: Mapping[str, float] = field(default_factory=dict)
+    """The timestamp of each robot's last pose from an operator, if that has had no effect."""
 
 
 def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: Robots, sources: Sources) -> FixOutcome:
@@ -48,23 +53,42 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
 
     current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
     found = Relocation(before.tracks, before.coasting, set())
+    ignored = {**before.ignored_poses, **_find_operator_stamps(view, now)}
     for key in (key for key in current if key.robot in view.fixes):
         with suppress(Undetermined):
             fix = view.operator_pose_on(key, now - 1.0, now)
             fix = fix or find_correction(step, found.tracks, key, sources, follow)
-            if fix is not None:
-                found = relocate(step, found, key, fix, robots.in_state(State.PROVEN).keys(), follow)
+            if fix is None:
+                continue
+            found = relocate(step, found, key, fix, robots.in_state(State.PROVEN).keys(), follow)
+            if fix.by_operator:
+                ignored.pop(key.robot, None)
     skipped = select_in_world(found.tracks) | robots.excluded
     waiting = [key for key in current if key not in skipped and view.fixes_on(key, now - 1.0, now)]
     tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, follow)
     if tracks is before.tracks:
-        return before
+        return replace(before, ignored_poses=ignored)
     entered = (select_in_world(tracks) - select_in_world(before.tracks)) | found.moved
     jumps = Counter(before.jumps)
     jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in entered)
     for run in (run for track, run in runs.items() if track not in tracks):
         jumps.update(run.jumps)
-    return FixOutcome(tracks, found.coasting, before.relocated.union(found.moved), jumps)
+    return FixOutcome(tracks, found.coasting, before.relocated.union(found.moved), jumps, ignored)
+
+
+def _find_operator_stamps(view: MeasurementView, now: float) -> dict[str, float]:
+    """Return the timestamp of the last pose that an operator has set on each robot in the second up to ``now``."""
+    recent = (fix for fixes in view.fixes.values() for fix in fixes.between(now - 1.0, now))
+    return {fix.robot: fix.stamp for fix in recent if fix.by_operator and fix.stamp > now - 1.0}
+
+
+def find_ignored_poses(outcome: FixOutcome, members: Set[str] | None, now: float) -> list[SensorFault]:
+    """Return a fault for each recent pose from an operator that has had no effect on one of the estimated robots."""
+    return [
+        ignored_pose(robot, stamp)
+        for robot, stamp in sorted(outcome.ignored_poses.items())
+        if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
+    ]
 
 
 def select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:

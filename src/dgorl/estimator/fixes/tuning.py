@@ -19,6 +19,10 @@ class FixTuning:
     """Its position must be known this well too. Otherwise the component would part again at once."""
     correction_sigmas: float = 2.0
     """A source corrects the pose of a parked robot if it steps by so many of its σ. Less may be noise."""
+    ignored_after_s: float = 3.0
+    """An operator's pose is reported as ignored from this age on. Until then, its odometry may still be under way."""
+    ignored_until_s: float = 60.0
+    """The report ends at this age, by which the operator has had time to read it."""
 
 
 FIXES = FixTuning()
