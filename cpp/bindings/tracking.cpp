@@ -326,14 +326,14 @@ nb::list fix_sources(const Run& run) {
   return out;
 }
 
-nb::list placements(const Run& run) {
+nb::list pose_origins(const Run& run) {
   nb::list out;
   for (int k = 0; k < run.track->mixture.size(); ++k) {
     const TrackedMember& member = run.track->mixture.members[k];
     const double moved_at = member.odometry_record.moved_at;
-    const bool has_moved = moved_at > member.placement.stamp && moved_at < INFINITY;
-    if (member.placement.stamp < INFINITY)
-      out.append(nb::make_tuple(k, member.placement.by_operator, has_moved, member.placement.was_off));
+    const bool has_moved = moved_at > member.pose_origin.stamp && moved_at < INFINITY;
+    if (member.pose_origin.stamp < INFINITY)
+      out.append(nb::make_tuple(k, member.pose_origin.by_operator, has_moved, member.pose_origin.was_off));
   }
   return out;
 }
@@ -349,9 +349,9 @@ Tracker with_source(const Run& run, int member, bool has_heading) {
   return Tracker(std::move(track));
 }
 
-Tracker with_placement(const Run& run, int member, bool by_operator, bool is_awaited) {
+Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_awaited) {
   Track track = copy_for(run, member);
-  note_placement(track.mixture, member, by_operator, is_awaited);
+  note_pose_origin(track.mixture, member, by_operator, is_awaited);
   return Tracker(std::move(track));
 }
 
@@ -403,9 +403,9 @@ void bind_tracking(nb::module_& m) {
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,
            "parameters"_a, "anchor"_a)
       .def("fix_sources", &fix_sources)
-      .def("placements", &placements)
+      .def("pose_origins", &pose_origins)
       .def("with_source", &with_source, "member"_a, "has_heading"_a)
-      .def("with_placement", &with_placement, "member"_a, "by_operator"_a, "is_awaited"_a)
+      .def("with_pose_origin", &with_pose_origin, "member"_a, "by_operator"_a, "is_awaited"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

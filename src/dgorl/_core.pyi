@@ -725,11 +725,11 @@ class TrackerRun:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
     def fix_sources(self) -> list[tuple[int, bool, float, float, float, bool, float, tuple[tuple[float, float], ...]]]:
         """Return each source of fixes as its member, followed by the other fields of ``verdicts.Source``."""
-    def placements(self) -> list[tuple[int, bool, bool, bool]]:
-        """Return each member that a fix has given its pose, followed by the fields of ``verdicts.Placement``."""
+    def pose_origins(self) -> list[tuple[int, bool, bool, bool]]:
+        """Return each member that a fix has given its pose, followed by the fields of ``verdicts.PoseOrigin``."""
     def with_source(self, member: int, has_heading: bool) -> Tracker:
         """Return a tracker whose world frame rests on a source of a member's fixes."""
-    def with_placement(self, member: int, by_operator: bool, is_awaited: bool) -> Tracker:
+    def with_pose_origin(self, member: int, by_operator: bool, is_awaited: bool) -> Tracker:
         """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""

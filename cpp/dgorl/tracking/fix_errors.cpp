@@ -102,7 +102,7 @@ void review_error(Mixture& mixture, const Fix& fix, FixSource& source) {
   source.scale = std::max(source.scale, (statistics.gnss_freedom + size) / (statistics.gnss_freedom + 2.0));
   if (size > square(statistics.wrong_fix_sigmas) && error.norm() > statistics.wrong_fix_m)
     source.degraded_since = std::min(source.degraded_since, fix.stamp);
-  else if (source.scale < statistics.wrong_fix_sigmas)
+  else if (source.scale < statistics.recovered_error_scale)
     source.degraded_since = INFINITY;
   const double excess = 1.0 - square(statistics.usual_error_sigmas) / size;
   const LinkedGroup group(mixture, fix.member, fix.stamp);

@@ -288,10 +288,10 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
     members[k].turn_probe = is_probed ? keep(other.members[poses_there[k]].turn_probe) : kNoState;
     const bool stays_in_world = has_world && poses_there[k] >= 0;
     members[k].fix_sources = {};
-    members[k].placement = {};
+    members[k].pose_origin = {};
     if (stays_in_world) {
       members[k].fix_sources = other.members[poses_there[k]].fix_sources;
-      members[k].placement = other.members[poses_there[k]].placement;
+      members[k].pose_origin = other.members[poses_there[k]].pose_origin;
     }
     for (FixSource& source : members[k].fix_sources) {
       const bool is_forgotten = source.travel > kForgottenFix * model->statistics.map_error_travel_m;

@@ -51,7 +51,7 @@ struct FixSource {
 };
 
 // How a member has been given its pose in the world frame, if that was not through the others.
-struct Placement {
+struct PoseOrigin {
   double stamp = INFINITY;
   bool by_operator = false;
   bool was_off = false;  // whether it has been switched off since
@@ -67,7 +67,7 @@ struct TrackedMember {
   std::vector<OdometryClass> classes = {};  // A beacon has none.
   OdometryRecord odometry_record = {};
   std::array<FixSource, 2> fix_sources = {};  // without and with a heading
-  Placement placement = {};
+  PoseOrigin pose_origin = {};
   int turn_probe = kNoState;  // see first_turn.hpp
 
   double fixed_at() const { return std::max(fix_sources[0].stamp, fix_sources[1].stamp); }

@@ -47,7 +47,7 @@ bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
 
 void switch_off(Mixture& mixture, int member) {
   mixture.members[member].odometry_record.awaited = count_confirmations(mixture);
-  mixture.members[member].placement.was_off = true;
+  mixture.members[member].pose_origin.was_off = true;
   const int bias = mixture.members[member].odometry[OdometryCalibration::kGyroBias];
   if (mixture.state_of(bias) == kNoState) return;
   for (Hypothesis& h : mixture.hypotheses)
@@ -60,10 +60,10 @@ void note_source(Mixture& mixture, int member, bool has_heading) {
   source.has_agreed = true;
 }
 
-void note_placement(Mixture& mixture, int member, bool by_operator, bool is_awaited) {
-  TrackedMember& placed = mixture.members[member];
-  placed.placement = {placed.stamp, by_operator};
-  if (is_awaited) placed.odometry_record.awaited = count_confirmations(mixture);
+void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_awaited) {
+  TrackedMember& tracked = mixture.members[member];
+  tracked.pose_origin = {tracked.stamp, by_operator};
+  if (is_awaited) tracked.odometry_record.awaited = count_confirmations(mixture);
 }
 
 void confirm_restarted(Mixture& mixture, double since) {

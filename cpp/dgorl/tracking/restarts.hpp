@@ -17,6 +17,6 @@ void note_source(Mixture& mixture, int member, bool has_heading);
 
 // Notes that a fix or an operator has given a member its pose just now. If that `is_awaited`, its links must
 // confirm it.
-void note_placement(Mixture& mixture, int member, bool by_operator, bool is_awaited);
+void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_awaited);
 
 }  // namespace dgorl

@@ -61,7 +61,7 @@ def _find_pivots(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Compon
 
 
 def _rests_on_fixes(track: Track) -> bool:
-    return bool(track.verdicts.accepted or track.verdicts.placed)
+    return bool(track.verdicts.accepted or track.verdicts.pose_origins)
 
 
 def _has_same_frame(hypothesis_set: HypothesisSet, components: Sequence[Component]) -> bool:

@@ -46,7 +46,7 @@ def test_only_what_a_proposal_has_ignored_widens_it(origin, changes, variances):
 @pytest.mark.parametrize("is_awaited", [False, True])
 def test_poses_from_fixes_can_await_the_ranges(is_awaited):
     _, view, (r1, _, _) = tracked_team()
-    track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], placed=[r1], is_awaited=is_awaited))
+    track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_awaited=is_awaited))
     assert [each.key for each in track.verdicts.accepted] == [r1]
     assert track.unconfirmed == ({r1} if is_awaited else set())
 

@@ -61,7 +61,7 @@ class Proposal:
     coarse: Sequence[CoarsePose] = ()
     sources: Sequence[tuple[SegmentKey, bool]] = ()
     """The members whose fixes give the world frame, each with whether these have a heading."""
-    placed: Sequence[SegmentKey] = ()
+    with_own_fix: Sequence[SegmentKey] = ()
     """The members whose world poses come from their own fixes just now."""
     is_awaited: bool = False
     """Whether the ranges must confirm these poses."""
@@ -76,7 +76,9 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
         if proposal.origin is not Origin.SEARCH:
             track = _start(view, proposal).with_sources(proposal.sources)
             by_operator = proposal.origin is Origin.OPERATOR
-            return track.with_placements(proposal.placed, by_operator=by_operator, are_awaited=proposal.is_awaited)
+            return track.with_pose_origins(
+                proposal.with_own_fix, by_operator=by_operator, are_awaited=proposal.is_awaited
+            )
         track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)

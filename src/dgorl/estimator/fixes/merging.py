@@ -145,7 +145,14 @@ def _propose(
     # A team that is the first in the world keeps its relative poses, so there is nothing to confirm.
     is_awaited = bool(known.segments) or len(own.segments) == 1
     tracks = list(filter(None, before))
-    placed = [key for key, _ in found.sources]
+    with_own_fix = [key for key, _ in found.sources]
     return Proposal(
-        Origin.FIXES, whole, step.now, tracks, of_fixes, sources=found.sources, placed=placed, is_awaited=is_awaited
+        Origin.FIXES,
+        whole,
+        step.now,
+        tracks,
+        of_fixes,
+        sources=found.sources,
+        with_own_fix=with_own_fix,
+        is_awaited=is_awaited,
     )

@@ -17,7 +17,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.tracking.verdicts import Placement
+from dgorl.estimator.tracking.verdicts import PoseOrigin
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
@@ -79,8 +79,8 @@ def relocate(
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:
-    placement = track.verdicts.placed.get(key)
-    return placement == Placement(by_operator=False, has_moved=False, was_off=False)
+    pose_origin = track.verdicts.pose_origins.get(key)
+    return pose_origin == PoseOrigin(by_operator=False, has_moved=False, was_off=False)
 
 
 def _has_stepped(before: Fix, after: Fix) -> bool:
@@ -106,7 +106,7 @@ def _moves_alone(step: Step, track: Track, key: SegmentKey, proven: Set[SegmentK
     if covariance.diagonal()[3 * keys.index(key) + 2] > FIXES.heading_sigma_rad**2:
         return True
     verdicts = track.verdicts
-    if not {*verdicts.placed, *(each.key for each in verdicts.accepted)} - {key}:
+    if not {*verdicts.pose_origins, *(each.key for each in verdicts.accepted)} - {key}:
         return False
-    rests_on_fix = key in verdicts.placed and not verdicts.placed[key].has_moved and key not in proven
+    rests_on_fix = key in verdicts.pose_origins and not verdicts.pose_origins[key].has_moved and key not in proven
     return rests_on_fix or not any(key in pair for pair in recent_contacts(step.view, step.now))

@@ -309,6 +309,8 @@ class FilterStatistics:
     """After an outage, that error has so many times its stated σ. In the NCLT recordings, it is about 40 m."""
     large_error_time_s: float = 40.0  # fitted
     """Its variance returns to the usual one within this time, unless the error stays large."""
+    recovered_error_scale: float = 5.0  # chosen
+    """A source is no longer reported as degraded once that variance is below this multiple of the stated one."""
     usual_error_sigmas: float = 3.0  # chosen
     disagreement_time_s: float = 120.0  # chosen
     """A larger error may be the odometry's. In this time, the world position gains the square of it as variance."""

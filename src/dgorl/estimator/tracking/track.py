@@ -187,11 +187,11 @@ class Track:
             core = core.start().with_source(self.members.index(key), has_heading)
         return replace(self, core=core)
 
-    def with_placements(self, keys: Iterable[SegmentKey], *, by_operator: bool, are_awaited: bool) -> Track:
-        """Return the track in which fixes have just placed some members. If they ``are_awaited``, ranges must agree."""
+    def with_pose_origins(self, keys: Iterable[SegmentKey], *, by_operator: bool, are_awaited: bool) -> Track:
+        """Return the track that notes new poses from fixes. If these ``are_awaited``, the ranges must confirm them."""
         core = self.core
         for key in keys:
-            core = core.start().with_placement(self.members.index(key), by_operator, are_awaited)
+            core = core.start().with_pose_origin(self.members.index(key), by_operator, are_awaited)
         return replace(self, core=core)
 
     def without_world(self) -> Track | None:

@@ -42,7 +42,7 @@ class Source(NamedTuple):
         return self.stamp - self.linked_at > STATISTICS.filter.fix_pause_s
 
 
-class Placement(NamedTuple):
+class PoseOrigin(NamedTuple):
     """A robot's world pose has come from its own fix or ``by_operator``, and what has happened to it since."""
 
     by_operator: bool
@@ -59,17 +59,17 @@ class Verdicts(NamedTuple):
     """Whether surveyed beacons hold the world frame."""
     degraded: Sequence[Source] = ()
     """The current sources whose positions are used, but with a far larger error than they state."""
-    placed: Mapping[SegmentKey, Placement] = MappingProxyType({})
+    pose_origins: Mapping[SegmentKey, PoseOrigin] = MappingProxyType({})
 
     @property
     def by_operator(self) -> set[SegmentKey]:
         """The members whose world pose an operator has set."""
-        return {key for key, each in self.placed.items() if each.by_operator}
+        return {key for key, each in self.pose_origins.items() if each.by_operator}
 
     @property
     def vouched_for(self) -> set[SegmentKey]:
         """Those of them that need no confirmation, because they have been switched on ever since."""
-        return {key for key in self.by_operator if not self.placed[key].was_off}
+        return {key for key in self.by_operator if not self.pose_origins[key].was_off}
 
     @property
     def objecting(self) -> list[Source]:
@@ -98,5 +98,5 @@ def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: fl
     accepted = [each for each in sources if each.wrong_s < 0.0 and each.degraded_since == inf]
     wrong = [each for each in current if each.wrong_s >= TRACKING.fix_outlier_s]
     degraded = [each for each in current if each.degraded_since < inf and each not in wrong]
-    placed = {members[row[0]]: Placement(*row[1:]) for row in core.placements()}
-    return Verdicts(accepted, wrong, is_surveyed, degraded, placed)
+    pose_origins = {members[row[0]]: PoseOrigin(*row[1:]) for row in core.pose_origins()}
+    return Verdicts(accepted, wrong, is_surveyed, degraded, pose_origins)

@@ -92,7 +92,7 @@ def test_members_of_a_track_are_on_trial_unless_their_poses_were_given():
 
 def test_a_robot_that_a_fix_has_placed_is_unconfirmed():
     checkpoint, _, (_, r2, _) = tracked_team()
-    track = checkpoint.tracks[0].with_sources([(r2, True)]).with_placements([r2], by_operator=False, are_awaited=True)
+    track = checkpoint.tracks[0].with_sources([(r2, True)]).with_pose_origins([r2], by_operator=False, are_awaited=True)
     assert states(report_members(replace(checkpoint, tracks=(track,)), set())) == ["PROVEN", "UNCONFIRMED", "PROVEN"]
 
 
