@@ -7,13 +7,21 @@ import shutil
 import threading
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
+from itertools import pairwise
 from math import ceil
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from dgorl import Status, Team
+from dgorl.estimator import checkpoint_cache
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.maneuvers import planner
+from dgorl.estimator.pipeline import advance
+from dgorl.live.agent.agent import MESSAGES_AT_ONCE
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_relief
 from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
@@ -25,7 +33,7 @@ from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.replay import replay
 from tests.support.live.bench import Bench
-from tests.support.live.lab import Lab
+from tests.support.live.lab import STEP, Lab
 from tests.support.teams import simulated
 
 TEAM = "robots: [r1, r2]\nstart: {r1: [0, 0, 0], r2: [3, 0, 0]}\nstart_stamp: 0"
@@ -111,6 +119,103 @@ def test_bundles_reach_the_peers_while_the_estimator_computes(tmp_path: Path, me
     lab.stop("r2")
     replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
     assert replayed == [report.peers for report in lab.reports["r1"]]
+
+
+def test_maneuvers_are_planned_while_bundles_can_flow(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = bench.agents["r1"]
+    events = []
+
+    @contextmanager
+    def computing() -> Iterator[None]:
+        events.append("begin")
+        yield
+        events.append("end")
+
+    agent._estimator._computing = computing
+    monkeypatch.setattr(planner, "_follow", lambda *_: events.append("plan") or {})
+    agent.step(3.5)
+    assert events[events.index("plan") - 1] == "begin"
+
+
+@pytest.mark.parametrize("method", ["exchange", "work"])
+def test_a_bundle_does_not_wait_for_a_queue_of_messages(bench: Bench, method: str) -> None:
+    agent = bench.agents["r1"]
+    peer = bench.agents["r2"]
+    end = 3.0 + 2 * MESSAGES_AT_ONCE
+    for k in range(7, round(2 * end) + 1):
+        bench.air.now = k / 2
+        drive(bench, (k - 1) / 2, k / 2)
+        peer.publish_due(k / 2, k / 2)
+    bench.air.now = now = end + 0.1
+    schedule = Schedule(agent)
+    assert getattr(schedule, method)(now) is None
+    assert agent.is_receiving
+    assert schedule.next_work <= now
+    peer.poll(now)
+    peer.journal.flush()
+    assert max(bundle.cut for bundle in contents(peer.journal.path).bundles.values() if bundle.robot == "r1") == end
+    while (report := schedule.work(now)) is None:
+        continue
+    assert report.peers["r2"].status is Status.TRACKED
+
+
+def test_a_suspended_agent_returns_to_the_present_at_once(bench: Bench) -> None:
+    bench.air.now = 30.1
+    drive(bench, 3.0, 30.0)
+    schedule = Schedule(bench.agents["r1"])
+    while (report := schedule.work(30.1)) is None:
+        continue
+    assert report.stamp == 29.5
+    assert not report.overloaded
+
+
+@pytest.mark.long
+def test_a_starved_agent_publishes_after_each_checkpoint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The virtual clock advances while r1 computes a checkpoint. One of them takes as long as a search does."""
+    checkpoint_s = 3.0
+    search_s = 20.0
+    lab = Lab(simulated(robots=2, steps=160, sensors=("range", "bearing")), tmp_path)
+    agent = lab.start("r1")
+    lab.start("r2")
+    lab.run(7.0)
+    schedule = Schedule(agent)
+    # The lab takes the part of the standby thread.
+    lab.agents["r1"] = SimpleNamespace(take_line=agent.take_line, step=schedule.exchange, use_idle_time=lambda: None)
+    costs = []
+
+    def compute(previous: Checkpoint, view: object, ego: str) -> Checkpoint:
+        if ego == "r1":
+            costs.append(search_s if previous.stamp == 10.0 else checkpoint_s)
+        return advance(previous, view, ego)
+
+    @contextmanager
+    def computing() -> Iterator[None]:
+        yield
+        while costs:
+            lab.run(lab.air.now + costs.pop())
+
+    agent._estimator._computing = computing
+    published = {}
+    with monkeypatch.context() as patch:
+        patch.setattr(checkpoint_cache, "advance", compute)
+        while lab.air.now < 75.0:
+            if (report := schedule.work(lab.air.now)) is not None:
+                published[lab.air.now] = report
+            lab.run(lab.air.now + STEP)
+    agent.close()
+    lab.stop("r2")
+
+    *pauses, longest = sorted(later - earlier for earlier, later in pairwise(published))
+    assert search_s <= longest < search_s + 1.0
+    assert max(pauses) < checkpoint_s + 1.0
+    reports = list(published.values())
+    assert all(report.peers["r2"].status is Status.TRACKED for report in reports)
+    assert all(report.overloaded for now, report in published.items() if now > 20.0 + search_s)
+    assert max(published) - reports[-1].stamp < checkpoint_s + 1.0
+    ages_at_peer = [report.peers["r1"].age for report in lab.reports["r2"] if report.stamp > 7.0]
+    assert max(ages_at_peer) == pytest.approx(lab.configuration.period)
+    replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
+    assert replayed[-len(reports) :] == [report.peers for report in reports]
 
 
 def test_an_agent_that_keeps_skipping_updates_says_so_once(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:

@@ -20,7 +20,7 @@ from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.estimator import Computing, Estimator, Failure, Override
 from dgorl.live.agent.late_clock import find_parked_since
-from dgorl.live.agent.overload import OverloadCheck
+from dgorl.live.agent.overload import Backlog, OverloadCheck
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
@@ -29,7 +29,7 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, maneuvers_of
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
@@ -57,6 +57,8 @@ SENT_AT_ONCE = 8
 """When a full disk recovers, this many of the newest unsent bundles go out at once. Older ones follow gradually."""
 ALONE_AFTER_S = 5.0
 """After this many seconds without a message, the robot's bundles do not wait for the disk, to spare the SD card."""
+MESSAGES_AT_ONCE = 8
+"""A queue of messages is processed in parts of this size, so that the robot's own bundles need not wait for it."""
 
 
 class Agent:
@@ -94,6 +96,8 @@ class Agent:
         self._signer, self._wire_bytes = signer, wire_bytes
         self._computing = computing
         self._overload = OverloadCheck()
+        self._backlog = Backlog(team.configuration)
+        self._messages: deque[Received] = deque()
         self.may_thin = team.configuration.distribution == "gossip"  # Rounds need the same graph on all robots.
         """Whether the estimator gets fewer measurements during an overload."""
         self._rejected: Counter[str] = Counter()
@@ -286,15 +290,17 @@ class Agent:
     def step(self, now: float, *, parts: bool = False, max_delay: float = 0.0) -> Report | None:
         """Process received messages. If an update is due, also publish a bundle and return the estimate.
 
-        With ``parts``, at most one checkpoint is computed per call, and None is
+        With ``parts``, a call processes only some of the messages and computes at most one checkpoint, and None is
         returned until all are done. This keeps the network responsive after a restart or a partition.
 
         If several updates are due, those more than ``max_delay`` seconds old are skipped, which loses no measurements.
         The others follow in order. A delay lets an overloaded agent recover: the peers' data for a delayed update has
-        already arrived, so its checkpoint is computed only once.
+        already arrived, so its checkpoint is computed only once. An estimator that is far behind catches up in steps.
         """
-        self.poll(now)
+        self.poll(now, parts=parts)
         self.publish_due(now, now, max_delay=max_delay)
+        if self.is_receiving:
+            return None
         period = self.team.configuration.period
         index = floor(now / period)
         if self._update_stamp is None:
@@ -302,8 +308,9 @@ class Agent:
                 return None
             following = self._update_index + 1
             oldest = min(ceil((now - max_delay) / period), index)
-            self._update_index = following if self._is_prepared else max(following, oldest)
-            self._overload.note_update(skipped=self._update_index - following)
+            wanted = following if self._is_prepared else max(following, oldest)
+            self._update_index = self._backlog.limit_step(self._update_index, wanted)
+            self._overload.note_update(skipped=self._update_index - following, is_behind=self._update_index < wanted)
             self._estimator.should_thin = self.may_thin and self._overload.is_overloaded
             self._update_stamp = self._update_index * period
             self._estimator.save(now)
@@ -336,6 +343,7 @@ class Agent:
         if self._is_prepared and following <= self._update_index + 1 < oldest:
             indices.insert(0, self._update_index + 1)
         self._published_index = newest
+        self._backlog.add(indices)
         self._send_bundles([index * period for index in indices], now)
 
     def use_idle_time(self) -> bool:
@@ -351,15 +359,27 @@ class Agent:
             self._link_states = self._estimator.link_states()
         return self._estimator.anticipate(self._update_index * self.team.configuration.period, self.due)
 
-    def exchange(self, now: float) -> None:
-        """Process the messages received from peers, and send the protocol messages that are due at ``now`` seconds."""
-        for message in self.transport.poll():
-            self._receive(message)
-        self._send(self._gossip.tick(now))
+    def exchange(self, now: float, *, parts: bool = False) -> None:
+        """Process the messages received from peers, and send the protocol messages that are due at ``now`` seconds.
 
-    def poll(self, now: float) -> None:
+        With ``parts``, only some messages are processed. Repeat the call while the agent :attr:`is_receiving`.
+        """
+        if not (parts and self.is_receiving):  # The parts must end even if messages keep arriving.
+            self._messages.extend(self.transport.poll())
+        count = len(self._messages)
+        for _ in range(min(count, MESSAGES_AT_ONCE) if parts else count):
+            self._receive(self._messages.popleft())
+        if not self.is_receiving:
+            self._send(self._gossip.tick(now))
+
+    @property
+    def is_receiving(self) -> bool:
+        """Whether the last exchange has left messages unprocessed."""
+        return bool(self._messages)
+
+    def poll(self, now: float, *, parts: bool = False) -> None:
         """Exchange messages, and start a new epoch if they show that this one has ended."""
-        self.exchange(now)
+        self.exchange(now, parts=parts)
         for robot, warning in self._upgrades.warnings(self._gossip, self.team.outdated_hash, now):
             self.warnings.append((warning, {"upgrade": robot}))
         if why := self._gossip.own_epoch.reason_to_renew(now):
@@ -390,7 +410,7 @@ class Agent:
 
     def _send_bundles(self, ends: Sequence[float], now: float, *, final: bool = False) -> None:
         try:
-            self.journal.set_alone(now - self._last_message > ALONE_AFTER_S)
+            self.journal.set_alone(not self.is_receiving and now - self._last_message > ALONE_AFTER_S)
         except JournalError as error:
             self._note_journal_error(error)
         for bundle in [bundle for end in ends for bundle in self._bundler.cut(end, final=final)]:
@@ -426,7 +446,7 @@ class Agent:
         return self._report(now, final=final)
 
     def _report(self, now: float, *, final: bool = False, override: Override | None = None) -> Report:
-        peers, clocks, sensors = self._estimator.report_parts(now, override)
+        peers, clocks, sensors, maneuvers = self._estimator.report_parts(now, override)
         self._update_stamp = None
         try:
             self.journal.flush()
@@ -461,7 +481,7 @@ class Agent:
             final=final,
             calibration=sensors,
             losses=self._gossip.losses(now),
-            maneuvers={} if self.latest is None else maneuvers_of(self.latest.estimate),
+            maneuvers=dict(maneuvers),
             faults=(
                 *self._sensors.faults,
                 *self._sensors.carrying(),

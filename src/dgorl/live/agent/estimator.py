@@ -28,7 +28,7 @@ from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Clock, Peer, Sensors, clocks_of, peers_of, sensors_of
+from dgorl.live.telemetry.report import Clock, Move, Peer, Sensors, clocks_of, maneuvers_of, peers_of, sensors_of
 from dgorl.localizer import Team
 from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
@@ -47,8 +47,8 @@ Override = Callable[[TeamNow], TeamNow]
 Computing = Callable[[], AbstractContextManager[None]]
 """Returns a context for work that touches only the estimate, and neither the queue of bundles nor the journal."""
 
-ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None]
-"""The peer estimates, clock offsets and sensor calibration of a report. The calibration is set once in 5 s."""
+ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None, Mapping[str, Move]]
+"""The peer estimates, clock offsets, sensor calibration and maneuvers of a report. The calibration is set every 5 s."""
 
 SAVING_INTERVAL_S = 45.0
 """The estimator's state is saved at least this often. After a crash, the journal's measurements bring it up to date."""
@@ -231,13 +231,13 @@ class Estimator:
         self.cpu_s += time.process_time() - began
 
     def report_parts(self, now: float, override: Override | None = None) -> ReportParts:
-        """Return the peer estimates, the clock offsets and any new sensor calibration to report at ``now`` seconds.
+        """Return the estimator's parts of the report at ``now`` seconds.
 
         While the estimator is failing, all peers have the status ``isolated``.
         """
         began = time.process_time()
         names = self._file.configuration.tags if self._ego == WORLD else self._file.robots
-        parts: ReportParts = isolated_peers(name for name in names if name not in (self._ego, WORLD)), {}, None
+        parts: ReportParts = isolated_peers(name for name in names if name not in (self._ego, WORLD)), {}, None, {}
         self._team_stamp = now
         latest = None
         if not self._guard.is_paused(now):
@@ -249,7 +249,8 @@ class Estimator:
                 team = self._team.update(stamp)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
-                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp)
+                maneuvers = maneuvers_of(estimate)  # Planning happens here, and can take long.
+                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp), maneuvers
                 own_motion = self._team.predictor(estimate, self._bundled).dead_reckoning
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent), own_motion)

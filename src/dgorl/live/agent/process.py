@@ -315,10 +315,14 @@ class _Process:
 
     def _exchange(self, agent: Agent, schedule: Schedule) -> None:
         """Do the part of the main loop's work that must not wait for the estimator."""
-        now = self.now()
-        self._take_lines(agent)
-        if not self._needs_new_session:
+        while True:
+            now = self.now()
+            self._take_lines(agent)
+            if self._needs_new_session:
+                return
             schedule.exchange(now)
+            if not agent.is_receiving:
+                return
 
     def _take_lines(self, agent: Agent) -> None:
         ahead = self._check_clock(agent)

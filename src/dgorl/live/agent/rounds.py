@@ -141,8 +141,8 @@ class AgentInRounds(Agent):
         """Do nothing, because the rounds use the time between reports."""
         return False
 
-    def poll(self, now: float) -> None:
-        """Process received messages, and run a round if one is due."""
+    def poll(self, now: float, *, parts: bool = False) -> None:
+        """Process all received messages, because a round needs them, and run a round if one is due."""
         super().poll(now)
         if self._stamp is not None:
             self._estimator.work_on(self._stamp, lambda _: self._run_round(floor((now - self._began) / ROUND_S + 1e-6)))

@@ -37,8 +37,8 @@ class Schedule:
         self._has_ended = False
 
     def exchange(self, now: float) -> None:
-        """Receive messages and send those that are due. This may be called while the estimator computes."""
-        self._agent.exchange(now)
+        """Receive some messages and send those that are due. This may be called while the estimator computes."""
+        self._agent.exchange(now, parts=True)
         self._agent.publish_due(min(now - self._wait, self._end), now, max_delay=self._max_delay)
 
     def work(self, now: float) -> Report | None:
@@ -49,7 +49,9 @@ class Schedule:
             agent.publish(self._end, now, final=True)
             return None
         if now < self._update_at:
-            agent.poll(now)
+            agent.poll(now, parts=True)
+            if agent.is_receiving:
+                return None
             if now >= self._idle_at and (agent.due > self._end or not agent.use_idle_time()):
                 self._idle_at = inf
             return None
@@ -62,6 +64,8 @@ class Schedule:
     @property
     def next_work(self) -> float:
         """The time by which :meth:`work` must be called again. It may have passed."""
+        if self._agent.is_receiving:
+            return -inf
         return inf if self._has_ended else min(self._update_at, self._idle_at)
 
     @property
