@@ -108,9 +108,25 @@ def test_steady_ranging_has_four_ranges_without_bearings_in_successive_intervals
     assert radios.by_name["a"].steady_s == steady_s
 
 
-def test_only_the_links_within_the_neighborhood_count():
-    radios = after_interval(Radios(), link("a", "c", 5.0) + link("a", "b", 5.0), members={"a", "b"})
+@pytest.mark.parametrize("outside_at", [25.5, 29.5])
+def test_only_the_links_within_the_neighborhood_count(outside_at):
+    radios = after_interval(Radios(), link("a", "c", 5.0, [outside_at]) + link("a", "b", 5.0), members={"a", "b"})
     assert {name: set(each.partners) for name, each in radios.by_name.items()} == {"a": {"b"}, "b": {"a"}}
+
+
+def test_a_tag_is_not_named_and_hides_no_other_silent_radio():
+    before = Radios({name: working()._replace(missed_s=20.0) for name in ("A tag", "b")})
+    assert before.faults == ()
+    assert [fault.robot for fault in after_interval(before, []).faults] == ["b"]
+
+
+@pytest.mark.parametrize(("stopped_at", "is_missed"), [(10, True), (22, False)])
+def test_a_last_range_holds_only_if_the_robots_were_parked_before_it(stopped_at, is_missed):
+    store = MeasurementStore(Configuration())
+    store.extend(Odometry(name, k, k + 1.0, float(k < stopped_at), 0.0) for name in "ab" for k in range(30))
+    store.accept(30.0, checkpoint_due=True)
+    before = Radios({"a": working(20.0, b=5.0), "b": working(20.0, a=5.0)})
+    assert watch_radios(before, store.view, (), None, 30.0).by_name["a"].missed_s == 5.0 * is_missed
 
 
 @pytest.mark.parametrize(
@@ -150,6 +166,14 @@ def test_an_anchor_that_stopped_together_with_a_nearer_one_has_not_left_the_reac
     assert after_interval(before, ranges, ANCHORS).by_name["s"].missed_s == 5.0 * is_missed
 
 
+def test_only_the_three_shortest_ranges_give_the_position():
+    position = 8.0, 8.0
+    anchors = {**ANCHORS, "u": (-20.0, 8.0)}
+    ranges = [each for name in "pqt" for each in link("a", name, dist(position, anchors[name]))]
+    blocked = link("a", "u", 60.0)
+    assert after_interval(Radios({"s": working(a=19.5)}), ranges + blocked, anchors).by_name["s"].missed_s == 5.0
+
+
 def test_other_anchors_do_not_testify_against_an_anchor():
     ranges = link("p", "q", 10.0) + link("p", "t", dist(ANCHORS["p"], ANCHORS["t"]))
     assert after_interval(Radios({"s": working(p=11.0)}), ranges, ANCHORS).by_name["s"].missed_s == 0.0
@@ -171,6 +195,10 @@ def test_the_tracked_distance_to_a_peer_counts_with_its_uncertainty():
     checkpoint, view, (r1, r2, _) = tracked_team()
     (track,) = checkpoint.tracks
     radios = Radios({"r1": working(5.0), "r2": working(9.0), "r3": working(1.0)})
-    (distance,) = _Surroundings(radios, {}, view, [track], checkpoint.stamp)._tracked_distances("r1")
+    tracks = [track.without([r1]), track]
+    (distance,) = _Surroundings(radios, {}, view, tracks, checkpoint.stamp)._tracked_distances("r1")
     estimated = dist(track.paths[r1].poses[-1, :2], track.paths[r2].poses[-1, :2])
     assert estimated + 0.05 < distance < estimated + 1.5
+    seen = track.run(view, (), checkpoint.stamp).state(view).relative(r1)[r2]
+    (xx, _, _), (_, yy, _), _ = seen.covariance
+    assert distance == pytest.approx(estimated + (xx + yy) ** 0.5, abs=1e-3)
