@@ -2,7 +2,10 @@
 
 One Gaussian cannot be corrected while some of its poses are too uncertain to linearize. Each group therefore gets a
 track of its own, and the search merges them when they meet again. Until then, a *coasting track* continues the whole
-component by odometry alone.
+component by odometry alone. A robot loses its pose in that track in an accident, a fault or a gap of its odometry.
+
+Robots that know their world positions well enough do not part. After a parting, the group with the best world position
+keeps tracking the world, and the search ignores the older measurements.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Uses the coarse poses of components that have parted as a prior on the hypotheses of their reunion.
 
 A coarse pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can resolve a flip
-ambiguity, whose two solutions differ in heading or position.
+ambiguity, whose two solutions differ in heading or position. It also gives the heading of a robot that stands
+during the reunion.
 """
 
 from __future__ import annotations

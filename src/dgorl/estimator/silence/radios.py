@@ -2,6 +2,10 @@
 
 Silence alone is no fault, because robots leave each other's reach. It counts only while another radio is near. What is
 near follows from the ranges so far, and from the distances at which working radios have lost each other.
+
+The distance must be known from the estimate, from the last range between parked robots, or from ranges to two other
+surveyed anchors. Two anchors leave a flip ambiguity, and the nearer position counts unless the link ended at its
+longest range. In a large team, only the neighborhood is checked. A restart of the estimator forgets an old fault.
 """
 
 from __future__ import annotations
