@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from math import cos, pi, sin
+from pathlib import Path
 
-from dgorl import Fix, Log, Measurement, Range, YawRate, se2
+import numpy as np
+
+from dgorl import Fix, Log, Measurement, Range, Scenario, YawRate, se2, simulate
 from dgorl.logs.log import in_order
 
 ROBOT = "r2"
 ONSET_S = 40.0
+ANCHORS = {"a1": (-1.0, -1.0), "a2": (15.0, 0.0), "a3": (14.0, 15.0), "a4": (-1.0, 12.0)}
 
 
 def _choose_shift(number: int) -> tuple[float, float]:
@@ -49,6 +53,17 @@ def with_shifted_fixes(log: Log, robot: str, until: float, number: int) -> Log:
     return _change_each(log, shift)
 
 
+def with_reversed_fixes(log: Log) -> Log:
+    """Return the log whose fixes face the other way, as when robots back into their docks."""
+
+    def reverse(m: Measurement) -> Measurement:
+        if isinstance(m, Fix) and m.theta is not None:
+            return replace(m, theta=float(se2.wrap(m.theta + pi)))
+        return m
+
+    return _change_each(log, reverse)
+
+
 def with_mounted_fixes(log: Log, number: int) -> Log:
     """Return the log whose fixes are those of a sensor 0.2 to 0.6 m from the base, and are up to 0.3 s late.
 
@@ -79,6 +94,23 @@ def with_faulty_gyro(log: Log, number: int) -> Log:
     return _change_each(
         log, lambda m: replace(m, yaw_rate=fault(m)) if isinstance(m, YawRate) and m.robot == ROBOT else m
     )
+
+
+def simulate_among_anchors(scenario: Scenario, *, is_one_moved: bool) -> Log:
+    """Return the log of only a scenario's person, among surveyed anchors. One may be moved at ``ONSET_S``."""
+    (person,) = scenario.tags
+    truth = simulate(scenario).truth[person]
+    stamps, x, y, _ = truth[1:].T
+    shifts = {"a1": complex(*_choose_shift(scenario.seed))} if is_one_moved else {}
+    ranges = []
+    for name, surveyed in ANCHORS.items():
+        positions = complex(*surveyed) + np.where(stamps > ONSET_S, shifts.get(name, 0.0), 0.0)
+        random = scenario.generator(f"ranges {name}")
+        distances = np.abs(x + 1j * y - positions) + random.normal(0.0, scenario.range_bias)
+        measured = random.normal(distances, scenario.range_sigma)
+        ranges += [Range(person, name, *row) for row in zip(stamps.tolist(), measured.tolist(), strict=True)]
+    settings = {"odometry": {person: "none"}, "beacons": ANCHORS}
+    return Log(Path("anchors"), (), in_order(ranges), {person: truth}, configuration=settings)
 
 
 def without_ranges_between_robots(log: Log) -> Log:

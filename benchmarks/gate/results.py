@@ -58,7 +58,8 @@ def _replay(team: GateTeam, log: Log) -> list[PairRecord]:
     if team.family == "tags":  # The robots would outnumber the tag.
         tag = max((pair.peer for pair in pairs), key=lambda name: (name.startswith("p"), name))
         return [pair for pair in pairs if pair.peer == tag]
-    return list(records.pairs.values()) if team.family.endswith("fixes") else pairs
+    has_world = team.family.endswith("fixes") or team.family == "anchors"
+    return list(records.pairs.values()) if has_world else pairs
 
 
 def _score_pairs(pairs: Sequence[PairRecord]) -> Result:

@@ -219,6 +219,20 @@ def _mounted_fixes(number: int) -> Log:
     return mishaps.with_mounted_fixes(_run_errands(number, ERRANDS_S, fixes=("map",)), number)
 
 
+def _reversed_docks(number: int) -> Log:
+    return mishaps.with_reversed_fixes(_run_errands(number, DURATION_S, fixes=("docks",)))
+
+
+def _among_anchors(number: int) -> Log:
+    """Simulate a person among four anchors, of which one is moved, or whose top speed is stated too low."""
+    scenario = replace(REAL_RADIOS, seed=number, robots=1, people=1, route="warehouse", area=14.0)
+    scenario = replace(scenario, steps=round(DURATION_S / scenario.period))
+    if number % 2:
+        return mishaps.simulate_among_anchors(scenario, is_one_moved=True)
+    log = mishaps.simulate_among_anchors(scenario, is_one_moved=False)
+    return replace(log, configuration={**log.configuration, "devices": {"p1": {"maximum_speed": 0.3}}})
+
+
 def _wrong_start(number: int) -> Log:
     return mishaps.with_wrong_start(_varied(number, robots=3 + number // 4 % 2, route="warehouse").simulate(), number)
 
@@ -300,6 +314,8 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "wrong_start": _wrong_start,
     "wrong_fixes": _wrong_fixes,
     "mounted_fixes": _mounted_fixes,
+    "reversed_fixes": _reversed_docks,
+    "anchors": _among_anchors,
     "moved": _moved_while_off,
     "gyro": _faulty_gyro,
     "stuck": _stuck_at_start,
@@ -336,6 +352,8 @@ TEAMS = (
     *_series("moved", 2900, 8, "known"),
     *_series("wrong_fixes", 3000, 8, "unknown"),
     *_series("mounted_fixes", 3700, 8, "unknown"),
+    *_series("reversed_fixes", 3900, 8, "unknown"),
+    *_series("anchors", 4000, 8, "unknown"),
     *_series("wrong_start", 3100, 8, "known"),
     *_alternating("gyro", 3200, 8),
     *_series("obstructed", 3600, 8, "unknown"),

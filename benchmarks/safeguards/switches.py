@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from math import inf
+from typing import Any
 
 from benchmarks.safeguards.patches import Switch
+from dgorl.estimator.graph.propagation import TagState
+from dgorl.estimator.output.tags import estimate_tag
 from dgorl.estimator.tracking import model
 
 BLOCKED = ("nlos", "racks", "obstructed")
@@ -31,6 +34,10 @@ def _veto(title: str, name: str, replacement: object, families: tuple[str, ...])
     return Switch(title, {f"expansion.beam:{name}": replacement}, families, "expansion.beam:_find_agreed_pairs")
 
 
+def _estimate_unchecked_tag(tag: TagState, *arguments: Any) -> object:
+    return estimate_tag(tag._replace(is_too_fast=False, has_anchor_misfit=False), *arguments)
+
+
 def _describe_clear_source(*arguments: object) -> model.CoreSource:
     return _describe_source(*arguments)._replace(can_be_blocked=False)  # type: ignore[arg-type]
 
@@ -47,6 +54,11 @@ SWITCHES: Mapping[str, Switch] = {
     "faults": Switch("The fault test", {f"{FILTER}.fault_cost": 1e9}, FAULTS),
     "exclusion": _bypass("Exclusion", "expansion.beam:find_faults", _always(frozenset()), (*FAULTS, "stuck")),
     "accidents": Switch("Accidents", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)),
+    "gyro": Switch(
+        "The gyro checks",
+        dict.fromkeys(("sensors.gyro:GyroCheck.after", "sensors.gyro:GyroRun.compared"), _argument(0)),
+        ("gyro",),
+    ),
     "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False)), ("beacon",)),
     "rigid": _veto("The veto of a free rotation", "select_rigid_pairs", _argument(3), ("beacon", *FAULTS)),
     "same": _bypass(
@@ -60,6 +72,9 @@ SWITCHES: Mapping[str, Switch] = {
         "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")
     ),
     "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
+    "docks": _bypass(
+        "The test of the docks' headings", "evidence.disputes:_have_docks_misled", _always(False), ("reversed_fixes",)
+    ),
     "parting": Switch(
         "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "parting:find_groups"
     ),
@@ -74,6 +89,10 @@ SWITCHES: Mapping[str, Switch] = {
     ),
     "tempering": Switch("Tempering", {f"{FILTER}.tempering": 1.0}, ("lanes", "racks")),
     "splitting": Switch("Splitting", {f"{FILTER}.largest_second_order_m": inf}, ("lanes", "tags", "beacon")),
+    "tags": Switch("The checks of tags", {"output.world_view:estimate_tag": _estimate_unchecked_tag}, ("anchors",)),
+    "bounds": Switch(
+        "Range bounds", {"output.view:RobotView._with_range_bounds": _always({})}, ("kidnapped", "wrong_start")
+    ),
 }
 
 

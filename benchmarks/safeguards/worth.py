@@ -28,6 +28,7 @@ HEADER = (
     "Located (points)",
     "Coverage (points)",
     "Misled (s)",
+    "Wrong distance (s)",
 )
 Pair = tuple[Result, Result]
 """The results of one team with and without a safeguard."""
@@ -71,7 +72,8 @@ def describe(switch: Switch, pairs: Sequence[Pair]) -> list[str]:
         return np.array([getattr(without, field) - getattr(usual, field) for usual, without in affected])
 
     errors = 100 * np.log([without.error_m / usual.error_m for usual, without in affected])
-    figures = changes("score"), errors, 100 * changes("located"), 100 * changes("coverage"), changes("misled_s")
+    shares = 100 * changes("located"), 100 * changes("coverage")
+    figures = changes("score"), errors, *shares, changes("misled_s"), changes("wrong_distance_s")
     counts = str(len(pairs)), str(len(affected))
     return [switch.title, ", ".join(switch.families) or "all", *counts, *map(_format_mean, figures)]
 

@@ -48,6 +48,7 @@ def test_a_row_averages_the_teams_that_have_changed():
         "+0.00 ± 0.00",
         "+0.00 ± 0.00",
         "+4.00 ± 0.00",
+        "–",
     ]
 
 
