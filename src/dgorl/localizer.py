@@ -509,7 +509,7 @@ class Localizer:
     def sensor_faults(self) -> list[SensorFault]:
         """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done.
 
-        Each fault has the texts ``what`` and ``advice``. Silent radios are in ``Estimate.faults``.
+        Each fault has the texts ``what`` and ``advice``. ``Estimate.faults`` has those of radios and fixes.
         """
         with self.team.lock:
             return [*self.team.history.sensor_faults(), *self.team.flags.faults()]

@@ -33,7 +33,9 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
         elif fault.symptom == MISLEADING:
             what = f"the last fix of {fault.robot} {MISLEADING}, {when}"
         elif fault.sensor == OPERATOR_POSE:
-            what = f"the pose that an operator had set for {fault.robot} {when} had no effect"
+            what = (
+                f"the pose that an operator had set for {fault.robot} {when} had not taken effect by t = {until:.1f} s"
+            )
         elif fault.sensor == FIX:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:

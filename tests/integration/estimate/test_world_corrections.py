@@ -153,8 +153,15 @@ def test_a_pose_on_a_robot_that_is_switched_off_is_reported_until_another_takes_
     reported = [t for t, each in estimates.items() if any(fault.sensor == OPERATOR_POSE for fault in each["r1"].faults)]
     assert reported == list(range(14, 31))
     (entry,) = describe_outages(dict.fromkeys(estimates[14.0]["r1"].faults, 30.0))
-    assert entry["what"] == "the pose that an operator had set for r3 at t = 10.5 s had no effect"
+    assert entry["what"] == "the pose that an operator had set for r3 at t = 10.5 s had not taken effect by t = 30.0 s"
     assert world_error(log, estimates[40.0]["r3"]) < 0.2
+
+
+def test_a_pose_shortly_before_the_odometry_resumes_is_reported_only_until_then():
+    log = errand_log([[rest(30)]] * 3, off={"r3": (5.0, 20.0)})
+    estimates, _ = follow(adding(log, set_pose(log, "r3", 14.0)), "unknown", period=1.0)
+    assert [t for t, each in estimates.items() if each["r1"].faults] == [17, 18, 19, 20]
+    assert world_error(log, estimates[30.0]["r3"]) < 0.2
 
 
 def test_a_pose_that_the_tracker_cannot_take_is_reported_for_a_minute(monkeypatch):

@@ -41,7 +41,7 @@ class Refusal(Enum):
     """Why proposed poses are not admitted."""
 
     UNDETERMINED = "the measurements leave a pose undetermined"
-    STRAYED = "the tracker's replay ends far from them"
+    STRAYED = "the handover to the tracker ends far from them"
     TOO_UNCERTAIN = "they are too uncertain"
     HAS_DRIVEN = "the robot drove while it seemed to be switched off"
 

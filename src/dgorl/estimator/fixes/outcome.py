@@ -16,6 +16,7 @@ from dgorl.estimator.graph.component import Link, Step
 from dgorl.estimator.life_cycle.robots import Robots, State
 from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.measurements import WORLD
@@ -85,7 +86,7 @@ def _find_operator_stamps(view: MeasurementView, now: float) -> dict[str, float]
 def find_ignored_poses(outcome: FixOutcome, members: Set[str] | None, now: float) -> list[SensorFault]:
     """Return a fault for each recent pose from an operator that has had no effect on one of the estimated robots."""
     return [
-        ignored_pose(robot, stamp)
+        ignored_pose(robot, stamp, STORE.start_delay_s)
         for robot, stamp in sorted(outcome.ignored_poses.items())
         if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
     ]
