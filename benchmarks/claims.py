@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import numpy as np
 
-from benchmarks.paper import FIRST_SCORED_S, KNOWN, SEEDS, with_interval
-from benchmarks.scoring import Options, describe_seeds, run, squared_errors, table
+from benchmarks.paper import FIRST_SCORED_S, KNOWN, SEEDS
+from benchmarks.scoring import Options, describe_seeds, run, squared_errors, table, with_interval
 from dgorl import WORLD, Scenario, se2, simulate
 from dgorl.comparison.experiment import one_robot
 from dgorl.comparison.experiment.statistics import ratio, root_ratio

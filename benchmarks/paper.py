@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 import numpy as np
 
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, squared_errors, table
+from benchmarks.scoring import (
+    SCORE_COLUMNS,
+    Options,
+    describe_seeds,
+    run,
+    score,
+    squared_errors,
+    table,
+    with_interval,
+)
 from dgorl import Log, Scenario, simulate
 from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.comparison.experiment.bounds import bound
 from dgorl.comparison.experiment.experiments import available
-from dgorl.comparison.experiment.statistics import bootstrap, root_ratio
+from dgorl.comparison.experiment.statistics import root_ratio
 from dgorl.evaluation.records import Records
 from dgorl.replay import known_starts
 from dgorl.se2 import Array
@@ -69,13 +78,3 @@ def _error_and_bound(records: Records, limit: Bound, initial: str) -> Array:
             is_scored = (pair.t >= FIRST_SCORED_S) & (pair.located | (initial == "known"))
             sums += values[is_scored[::BOUND_INTERVAL] & np.isfinite(values).all(axis=1)].sum(axis=0)
     return sums
-
-
-def with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Array], decimals: int = 2) -> str:
-    """Format a statistic of sums over trials, with its 95 % bootstrap interval."""
-    sums = np.array(per_trial, dtype=float)
-    with np.errstate(invalid="ignore"):
-        value = float(statistic(sums.sum(axis=0)))
-    low, high = bootstrap(sums, statistic)
-    interval = f" ({number(low, decimals)} to {number(high, decimals)})" if len(sums) > 1 and np.isfinite(value) else ""
-    return number(value, decimals) + interval

@@ -14,26 +14,22 @@ from benchmarks.scoring import Options, number
 from benchmarks.team_scores import Outcomes, format_scores, judge_team
 from dgorl import DgorlError, Log
 
-DETAILS = "\n\nThese are the same teams by platform:\n\n"
-
 
 def measure(options: Options) -> str:
-    """Return the summary of all teams, followed by the table of platforms."""
+    """Return the table of all teams, by the kind of their platform."""
     groups: dict[str, list[Outcomes]] = {}
-    platforms: dict[str, list[Outcomes]] = {}
     for name, log in assemble_teams(options):
         print(f"  {log.path}", file=sys.stderr, flush=True)
         platform, team = PLATFORMS[name], judge_team(log)
         sensors = "Gyro or camera" if platform.has_gyro_or_camera else "Wheels only"
         group = f"{sensors}, {'fitted' if platform.is_fitted else 'held out'}"
         groups.setdefault(group, []).append(team)
-        platforms.setdefault(f"`{name}` ({group.lower()})", []).append(team)
     teams = [team for group in groups.values() for team in group]
     largest_m = max(outcome.wrong_m for team in teams for outcome in team)
     summary = format_scores("Platforms", {**groups, "**All**": teams})
-    note = f"Each of the {len(platforms)} platforms has {len(teams) // len(platforms)} teams. "
+    note = f"Each of the {len(PLATFORMS)} platforms has {len(teams) // len(PLATFORMS)} teams. "
     note += f"The largest error of a wrong pose is {number(largest_m, 1)} m." if largest_m else "No pose is wrong."
-    return f"{summary}\n\n{note}{DETAILS}{format_scores('Platform', platforms)}"
+    return f"{summary}\n\n{note}"
 
 
 def assemble_teams(options: Options) -> Iterator[tuple[str, Log]]:

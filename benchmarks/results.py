@@ -23,7 +23,6 @@ from benchmarks import (
     every_update,
     faults,
     fixes,
-    large_teams,
     live,
     paper,
     population,
@@ -32,6 +31,7 @@ from benchmarks import (
     real_teams,
     recordings,
     shifts,
+    situations,
     smoothing,
     speed,
     stalls,
@@ -51,7 +51,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "recordings": recordings.measure,
     "teams": teams.measure,
     "population": population.measure,
-    "large": large_teams.measure,
+    "situations": situations.measure,
     "smoothing": smoothing.measure,
     "every_update": every_update.measure,
     "paper": paper.measure,
@@ -71,7 +71,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fleet": live.measure_fleet,
     "reading": reading.measure,
 }
-IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "large", "speed", "prediction"}
+IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "situations", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
 TIMED = {

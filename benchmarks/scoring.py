@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from math import inf, nan
 from pathlib import Path
@@ -11,6 +11,7 @@ import numpy as np
 
 from benchmarks.data import FOLDER
 from dgorl import Log, Scenario, Status
+from dgorl.comparison.experiment.statistics import bootstrap
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
@@ -144,6 +145,16 @@ def median_time(times: Iterable[float]) -> str:
 def number(value: float | None, decimals: int = 2) -> str:
     """Format a number, or a dash if there is none."""
     return "–" if value is None or np.isnan(value) else f"{value:.{decimals}f}"
+
+
+def with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Array], decimals: int = 2) -> str:
+    """Format a statistic of sums over trials, with its 95 % bootstrap interval."""
+    sums = np.array(per_trial, dtype=float)
+    with np.errstate(invalid="ignore"):
+        value = float(statistic(sums.sum(axis=0)))
+    low, high = bootstrap(sums, statistic)
+    interval = f" ({number(low, decimals)} to {number(high, decimals)})" if len(sums) > 1 and np.isfinite(value) else ""
+    return number(value, decimals) + interval
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -109,9 +109,8 @@ def test_measuring_rewrites_the_results_unless_another_page_is_named(monkeypatch
     assert row not in read_section(results.PAGE)
     results.main(arguments)
     assert row in read_section(results.PAGE)
-    assert "| `cart` (gyro or camera, held out) | 1 |" in read_section(results.PAGE)
+    assert "Each of the 1 platforms has 1 teams." in read_section(results.PAGE)
 
 
 def test_the_results_page_has_every_platform() -> None:
-    section = read_section(results.PAGE)
-    assert all(f"`{name}`" in section for name in PLATFORMS)
+    assert f"Each of the {len(PLATFORMS)} platforms" in read_section(results.PAGE)

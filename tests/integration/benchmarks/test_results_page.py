@@ -47,7 +47,7 @@ def test_the_figures_of_the_readme_stand_in_the_tables_that_it_links() -> None:
     for path, anchor, answer in rows:
         sections = (root / path).read_text().split("\n## ")
         (section,) = (each for each in sections if each.partition("\n")[0].lower().replace(" ", "-") == anchor)
-        assert all(f"| {figure} " in section for figure in re.findall(r"\d[\d.]*", answer)), answer
+        assert all(f"| {figure} " in section for figure in re.findall(r"\d[\d.]*(?: \(.*?\))?", answer)), answer
 
 
 def test_scores_match_their_definitions(pair: PairRecord) -> None:
@@ -85,7 +85,7 @@ def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("section", ["teams", "population", "large", "paper", "claims", "faults", "tags"])
+@pytest.mark.parametrize("section", ["teams", "population", "situations", "paper", "claims", "faults", "tags"])
 def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
