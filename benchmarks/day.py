@@ -33,7 +33,7 @@ def measure(options: Options) -> str:
     breaks = ceil(BREAKS * seconds / DAY_S)
     scenario = replace(
         SITE,
-        seed=options.first_seed,
+        seed=options.reserved_seeds(1)[0],
         steps=round(seconds / SITE.period),
         breaks=breaks,
         break_time=BREAK_SHARE * seconds / breaks,

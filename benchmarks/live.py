@@ -1,8 +1,7 @@
-"""Latency, CPU time and memory of a live agent, and whether a fleet keeps up with a recording."""
+"""Latency, CPU time and memory of a live agent."""
 
 from __future__ import annotations
 
-import json
 import os
 import sys
 import tempfile
@@ -17,13 +16,11 @@ import msgspec
 import numpy as np
 from tests.support.live.memory import Air
 
-import dgorl
 from benchmarks import live_agent
-from benchmarks.scoring import Options, describe_seeds, number, score, table
+from benchmarks.scoring import Options, describe_seeds, number, table
 from dgorl import Configuration, Localizer, Scenario, simulate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.fleet import fleet as fleets
-from dgorl.live.fleet import results
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
@@ -31,7 +28,6 @@ from dgorl.live.transport.fault_file import FaultFile
 from dgorl.live.transport.faults import Faulty
 from dgorl.live.transport.transport import Transport
 from dgorl.logs.log import Log
-from dgorl.measurements import known_at
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import Signer
@@ -53,7 +49,6 @@ MEMORY_CASES = (
 """The description, the scenario, the update period in seconds, and the network polls per second of each run."""
 MEMORY_SHARES = (0.1, 0.25, 0.5, 0.75, 1.0)
 POLLS_PER_SECOND = 32
-FLEET_RECORDING = "mrclam6"
 EGO = "r1"
 
 
@@ -78,32 +73,6 @@ def measure_memory(options: Options) -> str:
         cells = (number(peaks[max(round(share * len(peaks)), 1) - 1], 1) for share in MEMORY_SHARES)
         rows.append([name, f"{shortened.duration / 3600:.3g}", *cells])
     return table(("Team", "Run (h)", *(f"After {share:.0%} (MB)" for share in MEMORY_SHARES)), rows)
-
-
-def measure_fleet(options: Options) -> str:
-    """Return the table of a fleet of real agent processes on a lossy network."""
-    assert options.data is not None
-    log = dgorl.open(options.data / FLEET_RECORDING)
-    end = known_at(log.measurements[0]) + options.seconds
-    log = replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= end))
-    with tempfile.TemporaryDirectory() as folder:
-        substep = fleets.recommended_substep(log)
-        fleet = fleets.Fleet(log, log.settings(), Path(folder), faults=BAD_LINK, substep=substep)
-        fleets.run(fleet)
-        reports = results.reports_of(fleet)
-        exits = [json.loads(fleet.messages(robot).read_text("utf-8").splitlines()[-1]) for robot in log.robots]
-    duration = fleet.last - fleet.first
-    stamps = [{r.stamp for r in own if fleet.first < r.stamp <= fleet.last} for own in reports.values()]
-    row = [
-        number(duration / 60, 1),
-        number(100 * min(map(len, stamps)) * fleet.configuration.period / duration, 1),
-        number(100 * max(line["cpu_s"] for line in exits) / duration, 1),
-        number(max(line["peak_rss_mb"] for line in exits), 0),
-        *score(results.records_of(fleet, reports).between_robots()).cells()[:2],
-    ]
-    row.append(number(100 * run_agent(log, log.settings(), BAD_LINK, polls_per_second=8).cpu_s / duration, 1))
-    header = ("Log (min)", "Updates published (%)", "CPU (%)", "Memory (MB)", "RMSE (m)", "Located (%)")
-    return table((*header, "CPU of one agent in virtual time (%)"), [row])
 
 
 def _latency_rows(options: Options, seeds: range) -> Iterator[list[str]]:

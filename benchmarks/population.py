@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import ceil, sqrt
@@ -11,16 +10,12 @@ from typing import TypeVar, get_args
 import numpy as np
 
 from benchmarks.scoring import (
-    Options,
     Score,
     has_wrong_distance,
-    number,
-    run,
     score,
     squared_errors,
-    table,
 )
-from dgorl import Log, Range, ReasonCode, Scenario
+from dgorl import Log, Range, Scenario
 from dgorl.configuration import MeasuredOdometry
 from dgorl.evaluation.metrics import is_wrong
 from dgorl.evaluation.records import PairRecord
@@ -31,25 +26,11 @@ from dgorl.simulation.world import Trajectories, move
 
 T = TypeVar("T")
 
-TEAMS = 100
 DURATION_S = 120.0
 MISLED_S = 2.0
 """A team counts as misled if it has a wrong located position for this long in total."""
-EXCLUDED_S = 10.0
-"""An exclusion counts as long if it lasts for this long in total."""
 ROUTES: Sequence[Route] = ("warehouse", "warehouse", "warehouse", "none", "convoy", "convoy", "formation", "mowing")
 """The routes that are drawn with equal probability. ``none`` is a random walk."""
-COLUMNS = (
-    "Initial poses",
-    "Teams misled (%)",
-    "Mean time misled (s)",
-    "Longest (s)",
-    "Largest wrong error (m)",
-    "Teams with a long exclusion (%)",
-    "Located (%)",
-    "Coverage (%)",
-    "Median RMSE (m)",
-)
 
 
 @dataclass(frozen=True)
@@ -80,8 +61,6 @@ class Outcome:
     """The total time for which any located position is wrong."""
     wrong_m: float
     """The largest error of a wrong located position, or 0."""
-    excluded_s: float
-    """The longest total time for which one robot reports one peer as ``inconsistent``."""
     wrong_distance_s: float
     """The total time for which any published distance is wrong."""
     score: Score
@@ -93,9 +72,6 @@ class Summary:
 
     misled: tuple[int, ...]
     """The numbers of the teams that are misled for ``MISLED_S`` or more."""
-    excluding: tuple[int, ...]
-    """The numbers of the teams in which a robot is excluded for ``EXCLUDED_S`` or more."""
-    mean_misled_s: float
     longest_misled_s: float
     largest_wrong_m: float
     located: float
@@ -146,10 +122,9 @@ def judge(pairs: Sequence[PairRecord]) -> Outcome:
     """Return the outcome of one replay from the records of its pairs, which share their evenly spaced update times."""
     period = float(np.median(np.diff(pairs[0].t)))
     misled_updates = np.any([is_wrong(pair) for pair in pairs], axis=0).sum()
-    excluded_updates = max((pair.reason_code or ()).count(ReasonCode.INCONSISTENT) for pair in pairs)
     wrong_m = max(sqrt(squared_errors(pair)[is_wrong(pair)].max(initial=0.0)) for pair in pairs)
     wrong_distance_s = period * int(np.any([has_wrong_distance(pair) for pair in pairs], axis=0).sum())
-    return Outcome(period * int(misled_updates), wrong_m, period * excluded_updates, wrong_distance_s, score(pairs))
+    return Outcome(period * int(misled_updates), wrong_m, wrong_distance_s, score(pairs))
 
 
 def summarize(outcomes: dict[int, Outcome]) -> Summary:
@@ -159,41 +134,12 @@ def summarize(outcomes: dict[int, Outcome]) -> Summary:
     located = [each for each in scores if each.located > 0]
     return Summary(
         misled=tuple(team for team, outcome in outcomes.items() if outcome.misled_s >= MISLED_S),
-        excluding=tuple(team for team, outcome in outcomes.items() if outcome.excluded_s >= EXCLUDED_S),
-        mean_misled_s=float(np.mean(misled_s)),
         longest_misled_s=max(misled_s),
         largest_wrong_m=max(outcome.wrong_m for outcome in outcomes.values()),
         located=float(np.mean([each.located for each in scores])),
         coverage=float(np.mean([each.coverage for each in located])) if located else np.nan,
         median_rmse_m=float(np.median([each.rmse_m for each in located])) if located else np.nan,
     )
-
-
-def survey(teams: Sequence[Team]) -> dict[str, Summary]:
-    """Replay the teams, and return their summaries for ``unknown`` and for ``known`` initial poses."""
-    outcomes: dict[str, dict[int, Outcome]] = {"unknown": {}, "known": {}}
-    for team in teams:
-        log = team.simulate()
-        for initial, by_team in outcomes.items():
-            by_team[team.scenario.seed] = judge(run(log, initial).between_robots())
-    return {initial: summarize(by_team) for initial, by_team in outcomes.items()}
-
-
-def measure(options: Options) -> str:
-    """Return the table of the population, and print the numbers of the teams that fail."""
-    numbers = options.seed_range(TEAMS)
-    teams = [
-        replace(team, scenario=options.scenario(team.scenario, team.scenario.seed)) for team in map(draw_team, numbers)
-    ]
-    rows = []
-    for initial, found in survey(teams).items():
-        misled, excluding = (100 * len(failing) / len(teams) for failing in (found.misled, found.excluding))
-        values = misled, found.mean_misled_s, found.longest_misled_s, found.largest_wrong_m, excluding
-        cells = (number(value, 1) for value in (*values, 100 * found.located, 100 * found.coverage))
-        rows.append([initial, *cells, number(found.median_rmse_m)])
-        for title, failing in (("Misled for 2 s or more", found.misled), ("Long exclusions", found.excluding)):
-            print(f"{title}, from {initial} poses: {', '.join(map(str, failing)) or 'none'}.", file=sys.stderr)
-    return f"{table(COLUMNS, rows)}\n\nTeams {numbers[0]} to {numbers[-1]}."
 
 
 def _delay_last_robot(team: Trajectories, steps: int) -> Trajectories:

@@ -14,6 +14,9 @@ from benchmarks.scoring import Options, number
 from benchmarks.team_scores import Outcomes, format_scores, judge_team
 from dgorl import DgorlError, Log
 
+TEAMS = 2 * len(SIZES)
+"""The number of teams of each platform."""
+
 
 def measure(options: Options) -> str:
     """Return the table of all teams, by the kind of their platform."""
@@ -40,7 +43,7 @@ def assemble_teams(options: Options) -> Iterator[tuple[str, Log]]:
     radios = [read_radio(options.tracks / RADIOS_FOLDER / name) for name in RADIOS]
     for index, (name, platform) in enumerate(PLATFORMS.items()):
         segments, seconds = read_segments([file.parent for file in runs[name]]), min(platform.seconds, options.seconds)
-        for team in options.seed_range(len(SIZES)):
+        for team in options.reserved_seeds(TEAMS):
             log = assemble_team(segments, radios, team, seconds=seconds, area_m=platform.area_m, name=name)
             # Half of the teams of each platform, and about half of each size, declare their odometry type.
             is_declared = (index + team + team // len(SIZES)) % 2 == 0

@@ -25,9 +25,7 @@ from benchmarks import (
     fixes,
     live,
     paper,
-    population,
     prediction,
-    reading,
     real_teams,
     recordings,
     shifts,
@@ -50,7 +48,6 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "real": real_teams.measure,
     "recordings": recordings.measure,
     "teams": teams.measure,
-    "population": population.measure,
     "situations": situations.measure,
     "smoothing": smoothing.measure,
     "every_update": every_update.measure,
@@ -68,12 +65,10 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "prediction": prediction.measure,
     "latency": live.measure,
     "memory": live.measure_memory,
-    "fleet": live.measure_fleet,
-    "reading": reading.measure,
 }
 IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "situations", "speed"}
 """The sections of ``PAGE``."""
-NEEDS_DATA = {"recordings", "smoothing", "every_update", "fleet", "reading"}
+NEEDS_DATA = {"recordings", "smoothing", "every_update"}
 TIMED = {
     "claims",
     "day",
@@ -84,8 +79,6 @@ TIMED = {
     "prediction",
     "latency",
     "memory",
-    "fleet",
-    "reading",
 }
 """The sections whose figures depend on the machine."""
 
@@ -99,14 +92,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--seeds", type=int, help="Number of seeds or teams per row. Each section has a default.")
     parser.add_argument("--first-seed", type=int, default=0, help="The first random seed.")
     parser.add_argument("--seconds", type=float, default=inf, help="Shorten every log to this length, for a trial run.")
-    parser.add_argument("--peer", type=Path, help="The Python of another DGORL version, for the section `reading`.")
     parser.add_argument("--page", type=Path, help="Rewrite this page instead of the project's.")
     given = parser.parse_args(arguments)
     if (given.seeds is not None and given.seeds < 1) or given.first_seed < 0 or not given.seconds >= 6:
         parser.error("--seeds must be at least 1, --first-seed at least 0, and --seconds at least 6")
     if given.data is None and (lacking := NEEDS_DATA.intersection(given.only or ())):
         parser.error(f"--data is needed for the sections {', '.join(sorted(lacking))}")
-    options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.peer, given.tracks.expanduser())
+    options = Options(given.data, given.seeds, given.first_seed, given.seconds, given.tracks.expanduser())
     try:
         for name in given.only or SECTIONS:
             if name in NEEDS_DATA and options.data is None:
@@ -167,7 +159,6 @@ def _command(name: str, options: Options) -> str:
         arguments += f" --seeds {options.seeds}" if options.seeds else ""
         arguments += f" --first-seed {options.first_seed}" if options.first_seed else ""
     arguments += f" --seconds {options.seconds:g}" if options.seconds < inf else ""
-    arguments += " --peer PYTHON" if options.peer and name == "reading" else ""
     return f'make results {"DATA=data " if name in NEEDS_DATA else ""}ARGS="{arguments}"'
 
 

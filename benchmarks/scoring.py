@@ -22,6 +22,9 @@ WRONG_DISTANCE_M = 1.5
 """A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""
 SCORE_FREEDOM = 6.0
 """The log score is that of Student's distribution with these degrees of freedom, so that no pose dominates it."""
+RESERVED_SEED = 1000
+"""The first seed of the real teams, the shifts and the day. No change of the estimator may be judged on these teams."""
+NEAR_M = 10.0
 SCORE_COLUMNS = ("RMSE (m)", "Located (%)", "Wrong (%)", "Coverage (%)", "RMSE, all (m)")
 
 
@@ -33,12 +36,15 @@ class Options:
     seeds: int | None = None
     first_seed: int = 0
     seconds: float = inf
-    peer: Path | None = None
     tracks: Path = FOLDER
 
     def seed_range(self, default_count: int) -> range:
         """Return the random seeds for one benchmark. ``default_count`` applies unless ``--seeds`` was given."""
         return range(self.first_seed, self.first_seed + (self.seeds or default_count))
+
+    def reserved_seeds(self, default_count: int) -> range:
+        """Return the seeds of a benchmark whose figures the README repeats. They count from ``RESERVED_SEED``."""
+        return replace(self, first_seed=RESERVED_SEED + self.first_seed).seed_range(default_count)
 
     def scenario(self, scenario: Scenario, seed: int) -> Scenario:
         """Return the scenario with the seed, shortened to ``seconds``."""
@@ -91,6 +97,12 @@ def squared_errors(pair: PairRecord) -> Array:
     """Return the squared position error of each update. An update without a pose is scored with the previous pose."""
     latest = np.maximum.accumulate(np.where(np.isfinite(pair.pose[:, 0]), np.arange(len(pair.t)), 0))
     return np.sum((pair.pose[latest, :2] - pair.truth[:, :2]) ** 2, axis=1)
+
+
+def is_wrong_and_near(pair: PairRecord) -> Array:
+    """Return for each update whether the pose is wrong, while the peer is near or is estimated to be."""
+    distances = np.fmin(np.hypot(*pair.truth[:, :2].T), np.hypot(*pair.pose[:, :2].T))
+    return is_wrong(pair) & (distances < NEAR_M)
 
 
 def has_wrong_distance(pair: PairRecord) -> Array:
@@ -155,6 +167,19 @@ def with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Arra
     low, high = bootstrap(sums, statistic)
     interval = f" ({number(low, decimals)} to {number(high, decimals)})" if len(sums) > 1 and np.isfinite(value) else ""
     return number(value, decimals) + interval
+
+
+def median_with_interval(per_trial: Sequence[float]) -> str:
+    """Format the median of the trials that have a value, with its 95 % bootstrap interval."""
+    values = [value for value in per_trial if np.isfinite(value)]
+    if not values:
+        return number(nan)
+
+    def median(counts: Array) -> Array:
+        medians = np.apply_along_axis(lambda row: np.median(np.repeat(values, row.astype(int))), -1, counts)
+        return np.asarray(medians)
+
+    return with_interval(list(np.eye(len(values))), median)  # The sums then count how often each trial is drawn.
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

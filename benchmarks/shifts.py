@@ -2,24 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from math import inf, nan
+from math import inf
 from typing import NamedTuple
 
 import numpy as np
 
-from benchmarks.scoring import Options, describe_seeds, number, run, squared_errors, table
+from benchmarks.scoring import (
+    NEAR_M,
+    Options,
+    describe_seeds,
+    is_wrong_and_near,
+    run,
+    squared_errors,
+    table,
+    with_interval,
+)
 from dgorl import Scenario, simulate
+from dgorl.comparison.experiment.statistics import ratio, root_ratio
 from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord
+from dgorl.se2 import Array
 from dgorl.simulation.shifts import off_times
 
-SEEDS = 6
+SEEDS = 12
 DURATION_S = 900.0
 PERIOD_S = 1.0
 BREAK_SHARE = 0.15
-NEAR_M = 10.0
 STARTUP_S = 90.0
 """The figures of near peers leave out this time, in which the team is first located."""
 RESTART_S = 60.0
@@ -55,7 +65,26 @@ ROWS = (
     Row("Warehouse, with `stays_when_off`", "warehouse", {"motion": {"stays_when_off": True}}),
     Row("Campus", "campus", {}),
 )
-HEADER = ("Site", "Misled (s/h)", "Near peers located (%)", "After a restart (%)", "RMSE (m)", "Coverage (%)")
+HEADER = (
+    "Site",
+    "Misled, near peers (s/h)",
+    "Misled, all (s/h)",
+    "Near peers located (%)",
+    "After a restart (%)",
+    "RMSE (m)",
+    "Coverage (%)",
+)
+
+
+class Samples(NamedTuple):
+    """The samples of one shift, for each column after the first of ``HEADER``."""
+
+    is_misled_near: Array
+    is_misled: Array
+    is_located_near: Array
+    is_located_after_restart: Array
+    squared_m: Array
+    is_covered: Array
 
 
 def draw_shift(site: str, seed: int, seconds: float) -> Scenario:
@@ -75,38 +104,44 @@ def draw_shift(site: str, seed: int, seconds: float) -> Scenario:
 
 def measure(options: Options) -> str:
     """Return the table of all rows, with unknown initial poses."""
-    seeds = options.seed_range(SEEDS)
+    seeds = options.reserved_seeds(SEEDS)
     seconds = min(DURATION_S, options.seconds)
     rows = [[row.label, *score_shifts(row, seeds, seconds)] for row in ROWS]
-    return f"{table(HEADER, rows)}\n\n{describe_seeds(seeds)}"
+    note = f"{describe_seeds(seeds)} Parentheses give 95 % bootstrap intervals over the shifts."
+    return f"{table(HEADER, rows)}\n\n{note}"
 
 
 def score_shifts(row: Row, seeds: range, seconds: float) -> list[str]:
     """Replay one shift per seed, and return the pooled figures as table cells."""
-    misled_s = 0.0
-    near, restarted, squared, covered = [], [], [], []
-    for seed in seeds:
-        scenario = draw_shift(row.site, seed, seconds)
-        off = {name: span for name, (span,) in off_times(scenario).items()}
-        pairs = run(simulate(scenario), "unknown", **{"period": PERIOD_S, **row.settings}).between_robots()
-        is_misled = np.any([is_wrong(pair) & ~_is_during(pair, off, [pair.ego]) for pair in pairs], axis=0)
-        misled_s += seconds * is_misled.mean()
-        restarts = {name: (on, on + RESTART_S) for name, (_, on) in off.items()}
-        for pair in pairs:
-            both = pair.ego, pair.peer
-            is_near = (np.hypot(*pair.truth[:, :2].T) < NEAR_M) & (pair.t > STARTUP_S) & ~_is_during(pair, off, both)
-            near.append(pair.located[is_near])
-            restarted.append(pair.located[is_near & _is_during(pair, restarts, both)])
-            squared.append(squared_errors(pair)[is_near & pair.located])
-            covered.append(position_nees(pair)[pair.located] <= CHI2_95_2DOF)
-    hours = len(seeds) * seconds / 3600
+    shifts = [_replay_shift(row, seed, seconds) for seed in seeds]
     return [
-        number(misled_s / hours, 0),
-        number(100 * _pool(near), 1),
-        number(100 * _pool(restarted), 1),
-        number(_pool(squared) ** 0.5),
-        number(100 * _pool(covered), 1),
+        _pool((3600 * shift.is_misled_near for shift in shifts), ratio, 0),
+        _pool((3600 * shift.is_misled for shift in shifts), ratio, 0),
+        _pool((100 * shift.is_located_near for shift in shifts), ratio, 0),
+        _pool((100 * shift.is_located_after_restart for shift in shifts), ratio, 0),
+        _pool((shift.squared_m for shift in shifts), root_ratio, 2),
+        _pool((100 * shift.is_covered for shift in shifts), ratio, 0),
     ]
+
+
+def _replay_shift(row: Row, seed: int, seconds: float) -> Samples:
+    scenario = draw_shift(row.site, seed, seconds)
+    off = {name: span for name, (span,) in off_times(scenario).items()}
+    restarts = {name: (on, on + RESTART_S) for name, (_, on) in off.items()}
+    pairs = run(simulate(scenario), "unknown", **{"period": PERIOD_S, **row.settings}).between_robots()
+    wrong_near, wrong, near, restarted, squared, covered = [], [], [], [], [], []
+    for pair in pairs:
+        both = pair.ego, pair.peer
+        is_on = ~_is_during(pair, off, [pair.ego])
+        is_near = (np.hypot(*pair.truth[:, :2].T) < NEAR_M) & (pair.t > STARTUP_S) & ~_is_during(pair, off, both)
+        wrong_near.append(is_wrong_and_near(pair) & is_on)
+        wrong.append(is_wrong(pair) & is_on)
+        near.append(pair.located[is_near])
+        restarted.append(pair.located[is_near & _is_during(pair, restarts, both)])
+        squared.append(squared_errors(pair)[is_near & pair.located])
+        covered.append(position_nees(pair)[pair.located] <= CHI2_95_2DOF)
+    per_update = (np.any(flags, axis=0) for flags in (wrong_near, wrong))
+    return Samples(*per_update, *map(np.concatenate, (near, restarted, squared, covered)))
 
 
 def _is_during(pair: PairRecord, spans: Mapping[str, tuple[float, float]], robots: Iterable[str]) -> np.ndarray:
@@ -115,7 +150,6 @@ def _is_during(pair: PairRecord, spans: Mapping[str, tuple[float, float]], robot
     return np.any([(begin < pair.t) & (pair.t < end) for begin, end in chosen], axis=0)
 
 
-def _pool(samples: list[np.ndarray]) -> float:
-    """Return the mean of all samples, or NaN if there are none."""
-    values = np.concatenate(samples)
-    return float(values.mean()) if len(values) else nan
+def _pool(shifts: Iterable[Array], statistic: Callable[[Array], Array], decimals: int) -> str:
+    """Format a statistic of the sum and the number of all samples, with its interval over the shifts."""
+    return with_interval([(samples.sum(), len(samples)) for samples in shifts], statistic, decimals)

@@ -15,8 +15,16 @@ from threadpoolctl import threadpool_limits
 
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN
 from benchmarks.population import MISLED_S, Outcome, judge
-from benchmarks.scoring import Options, median_time, number, run, squared_errors, table, with_interval
-from benchmarks.shifts import NEAR_M
+from benchmarks.scoring import (
+    Options,
+    is_wrong_and_near,
+    median_time,
+    number,
+    run,
+    squared_errors,
+    table,
+    with_interval,
+)
 from dgorl.comparison.experiment.statistics import ratio, root_ratio
 from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord
@@ -92,16 +100,14 @@ def replay_team(family: str, seconds: float, team_number: int) -> Sums:
 def sum_up(pairs: Sequence[PairRecord]) -> Sums:
     """Return the sums of one team from the records of its pairs, which share their update times."""
     is_located = np.array([pair.located for pair in pairs])
-    wrong = np.array([is_wrong(pair) for pair in pairs])
-    distances = np.array([np.fmin(np.hypot(*pair.truth[:, :2].T), np.hypot(*pair.pose[:, :2].T)) for pair in pairs])
     return Sums(
         samples=is_located.size,
         located=int(is_located.sum()),
         squared_m=sum(float(squared_errors(pair)[pair.located].sum()) for pair in pairs),
         covered=sum(int((position_nees(pair)[pair.located] <= CHI2_95_2DOF).sum()) for pair in pairs),
         updates=is_located.shape[1],
-        misled_near=int((wrong & (distances < NEAR_M)).any(axis=0).sum()),
-        misled=int(wrong.any(axis=0).sum()),
+        misled_near=int(np.any([is_wrong_and_near(pair) for pair in pairs], axis=0).sum()),
+        misled=int(np.any([is_wrong(pair) for pair in pairs], axis=0).sum()),
         initializations_s=[pair.t[pair.located].min(initial=inf) - pair.t[0] for pair in pairs],
         outcome=judge(pairs),
     )

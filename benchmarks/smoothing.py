@@ -21,8 +21,7 @@ from dgorl.logs.writer import write_folder
 SEEDS = 5
 TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks"))
 LONG = Scenario(robots=5, area=15.0, speed=0.15, sensors=("range",), range_bias=0.07)
-DURATIONS_S = (890.0, 8900.0)
-"""The length of MRCLAM 6, and ten times that."""
+DURATIONS_S = (900.0, 3600.0)
 
 
 def measure(options: Options) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from benchmarks.population import Outcome, judge, summarize
-from benchmarks.scoring import number, run, table
+from benchmarks.scoring import median_with_interval, number, run, table
 from dgorl import Log
 
 COLUMNS = ("Teams", "Median RMSE (m)", "Located (%)", "Coverage (%)", "Teams misled", "Longest (s)")
@@ -31,4 +31,5 @@ def format_scores(heading: str, groups: Mapping[str, Sequence[Outcomes]]) -> str
 def _cells(outcomes: Sequence[Outcome]) -> list[str]:
     found = summarize(dict(enumerate(outcomes)))
     shares = (number(100 * share, 0) for share in (found.located, found.coverage))
-    return [number(found.median_rmse_m), *shares, str(len(found.misled)), number(found.longest_misled_s, 1)]
+    rmse = median_with_interval([outcome.score.rmse_m for outcome in outcomes])
+    return [rmse, *shares, str(len(found.misled)), number(found.longest_misled_s, 1)]

@@ -1,4 +1,4 @@
-"""The population of random teams, and how a team is judged. ``make gate`` and ``make results`` measure them."""
+"""The population of random teams, and how a team is judged. ``make gate`` measures them."""
 
 from __future__ import annotations
 
@@ -9,28 +9,26 @@ import pytest
 from benchmarks import population
 from benchmarks.population import Team, draw_team
 
-from dgorl import Odometry, ReasonCode, Scenario, Status, localize, simulate
+from dgorl import Odometry, Scenario, Status, localize, simulate
 from dgorl.evaluation.records import PairRecord, collect
 from tests.support.sweeps import slow
 
 
-def pair_with(errors_m: list[float], excluded_updates: int = 0) -> PairRecord:
+def pair_with(errors_m: list[float]) -> PairRecord:
     """Return a peer that is tracked at 2 Hz with a standard deviation of 0.2 m and these errors."""
     count = len(errors_m)
     pose, covariance = np.outer(errors_m, [1.0, 0.0, 0.0]), np.tile(0.04 * np.eye(3), (count, 1, 1))
     zeros, texts, status = np.zeros(count), ("",) * count, (Status.TRACKED,) * count
-    pair = PairRecord("a", "b", np.arange(count) / 2, pose, covariance, status, zeros, zeros, texts, texts, 0 * pose)
-    codes = (ReasonCode.INCONSISTENT,) * excluded_updates + (ReasonCode.NONE,) * (count - excluded_updates)
-    return replace(pair, reason_code=codes)
+    return PairRecord("a", "b", np.arange(count) / 2, pose, covariance, status, zeros, zeros, texts, texts, 0 * pose)
 
 
 def test_a_team_is_misled_while_any_of_its_pairs_is_wrong() -> None:
-    misled = population.judge([pair_with([3.0, 3.0, 3.0, 0.0, 1.9]), pair_with([0.0, 0.0, 3.0, 7.0, 0.0], 3)])
-    assert (misled.misled_s, misled.excluded_s) == (2.0, 1.5)
-    briefly = population.judge([pair_with([3.0] * 3 + [0.0] * 27, excluded_updates=20)])
+    misled = population.judge([pair_with([3.0, 3.0, 3.0, 0.0, 1.9]), pair_with([0.0, 0.0, 3.0, 7.0, 0.0])])
+    assert misled.misled_s == 2.0
+    briefly = population.judge([pair_with([3.0] * 3 + [0.0] * 27)])
     summary = population.summarize({7: misled, 9: briefly})
-    assert (summary.misled, summary.excluding) == ((7,), (9,))
-    assert (summary.mean_misled_s, summary.longest_misled_s, summary.largest_wrong_m) == (1.75, 2.0, 7.0)
+    assert summary.misled == (7,)
+    assert (summary.longest_misled_s, summary.largest_wrong_m) == (2.0, 7.0)
 
 
 def test_a_team_depends_only_on_its_number_and_has_healthy_sensors() -> None:

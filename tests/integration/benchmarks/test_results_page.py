@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from benchmarks import faults, results
-from benchmarks.scoring import score
+from benchmarks.scoring import median_with_interval, score
 
 from dgorl import Scenario, Status, simulate
 from dgorl.evaluation.records import PairRecord
@@ -58,6 +58,12 @@ def test_scores_match_their_definitions(pair: PairRecord) -> None:
     assert score([pair], since=4.0).cells() == ["0.10", "100.0", "0.0", "100.0", "0.10"]
 
 
+def test_a_median_ignores_missing_values_and_its_interval_ignores_one_outlier() -> None:
+    assert median_with_interval([np.nan]) == "–"
+    assert median_with_interval([np.nan, 2.0]) == "2.00"
+    assert median_with_interval([90.0, *[1.0] * 10, *[3.0] * 9]) == "2.00 (1.00 to 3.00)"
+
+
 def test_reaction_times_count_from_the_onset(pair: PairRecord) -> None:
     assert faults.reaction_times(pair, 1.5) == (1.5, 2.5)
     assert faults.reaction_times(pair, 3.5) == (inf, inf)
@@ -85,7 +91,7 @@ def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("section", ["teams", "population", "situations", "paper", "claims", "faults", "tags"])
+@pytest.mark.parametrize("section", ["teams", "situations", "paper", "claims", "faults", "tags"])
 def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
