@@ -66,7 +66,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "latency": live.measure,
     "memory": live.measure_memory,
 }
-IN_MANUAL = {"real", "stalls", "shifts", "fixes", "day", "situations", "speed"}
+IN_MANUAL = {"real", "shifts", "day", "situations", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update"}
 TIMED = {

@@ -37,7 +37,8 @@ def simulate(scenario: Scenario) -> Log:
 
     The log's initial poses are the true poses plus noise of 0.05 m and 1°. Its settings declare the antennas, the
     beacons, the tags and, unless the scenario hides them, the path-loss model and the odometry type. Scale errors, lag,
-    biases and device offsets are never declared.
+    biases and device offsets are never declared. If no sensor has such an error, a log with ranges or bearings declares
+    the exact odometry scales and offsets. Ranges state their white noise but not their slow error, as data sheets do.
     """
     expect(scenario, Scenario, "simulate takes a Scenario")
     return record_motion(scenario, move(scenario))

@@ -1,4 +1,4 @@
-"""The statements in docs/paper.md about hardness, candidate graphs and the convergence of damped steps."""
+"""The corrections to the paper on hardness, candidate graphs and the convergence of damped steps."""
 
 from __future__ import annotations
 

@@ -14,6 +14,7 @@ poses observable. It turns the measurements of one sliding window into a ``TeamF
    d (n − λ), for n robots, λ connected components and d = 3 degrees of freedom per robot. This module uses that
    formula, which the tests compare with the matrix itself. The team is observable if the rank is d (n − 1), which means
    that the ERPMG is connected. The paper's 4 (n − 1) is the same rule for robots in three dimensions.
+   The motion constraint on every edge is sufficient for that rank, but not necessary.
 
 Stage 2 expands together the components that the measurement graph connects (``contacts.linked_sets``), and searches
 only while the ERPMG has an edge between them (``expansion.idle``). The result is reported as ``estimate.formation``.

@@ -4,6 +4,11 @@ The log score of a graph is Σ_j U_j[a_j] + Σ_{i<j} θ_ij[a_i, a_j]. Higher is 
 visits few of the k^(n−1) graphs. It assigns one member after another, and bounds the remaining score by the best that
 each member could achieve. In large teams with nearly tied scores it would visit most graphs, so after a fixed number of
 expansions it continues as a beam search.
+
+One of the n members is the reference, and each other has k candidates, which gives k^(n−1) graphs and not the paper's
+n^k. The paper's reduction from maximum independent set shows that the choice is NP-hard for arbitrary scores, but says
+nothing about scores that come from geometry. Localization from ranges is NP-hard in its own right (Saxe, 1979), but it
+is not known to be in NP.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ In round k, every robot broadcasts ``send(k)``, receives the messages of that ro
 :class:`Averager` treats late messages as lost. It preserves the average as long as links fail in both directions at
 once, because its weights are then doubly stochastic. If only one direction fails, the average drifts. Acknowledgments
 cannot fix this, since the last message of any exchange may be lost. :class:`PushSum` preserves the average even then.
+It is ratio consensus with running sums (Hadjicostis, Vaidya and Domínguez-García, 2016).
 """
 
 from __future__ import annotations
