@@ -50,7 +50,7 @@ def opened(
     page.set_default_timeout(TIMEOUT_MS)
     page.on("console", lambda message: problems.append(message.text) if message.type in ("error", "warning") else None)
     page.on("pageerror", lambda error: problems.append(str(error)))
-    page.goto(address)
-    yield page
-    context.close()
+    with context:
+        page.goto(address)
+        yield page
     assert not problems

@@ -97,7 +97,8 @@ WHILE_DRAWING = """
 window.frames_before = 0;
 const look = () => {
   if (document.body?.dataset.ready) return;
-  if (window.report && window.frames_before++ === 0) document.querySelectorAll("#egos button")[1].click();
+  const buttons = [...document.querySelectorAll("#egos button")];
+  if (window.report && window.frames_before++ === 0) buttons.find((each) => each.textContent === "r2").click();
   requestAnimationFrame(look);
 };
 requestAnimationFrame(look);

@@ -141,7 +141,7 @@ class Report {
     const query = new URLSearchParams(location.hash.slice(1));
     const [ego, peer, t] = ["ego", "peer", "t"].map((name) => query.get(name));
     if (this.egos.includes(ego)) this.ego = ego;
-    this.showsSite = Boolean(this.site) && (query.get("view") === "site" || (ego === null && this.worldPaths.length > 0));
+    this.showsSite = Boolean(this.site) && (query.get("view") === "site" || (ego === null && peer === null && this.worldPaths.length > 0));
     this.peer = this.validPeer(peer);
     if (t !== null && Number.isFinite(Number(t))) this.index = this.indexAt(Number(t));
     this.drawViewpoint();
