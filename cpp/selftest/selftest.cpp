@@ -1,5 +1,5 @@
 // A self-test of the core that needs no Python. It localizes a small team and prints the result for
-// comparison with another machine. Three robots drive on arcs for ten seconds and measure ranges, of which
+// comparison with another build. Three robots drive on arcs for ten seconds and measure ranges, of which
 // every seventh is a large outlier.
 #include <cstdio>
 #include <vector>
