@@ -46,7 +46,7 @@ def test_a_clean_log_is_plausible(team: Log) -> None:
 def assert_reported(log: Log, what: str, advice: str, expected_level: Level) -> None:
     lines = complaints(log)
     assert any(w.startswith(what) and a.startswith(advice) for _, w, a in lines), lines
-    assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}
+    assert {level for level, _, _ in lines} - {Level.NOTE} == {expected_level}, lines
 
 
 @pytest.mark.usefixtures("without_replays")

@@ -105,6 +105,8 @@ def _replay(window: Window, change: Change) -> Outcome:
             if rows[-1][0] and peer.pose is not None:
                 located[ego, name].append((estimate.stamp, hypot(*peer.pose[:2])))
     sound, faulty = np.mean(rows or [(False, False)], axis=0).tolist()
+    if sum(map(len, located.values())) < _LEAST_COMPARISONS:  # The ranges cannot check so few poses.
+        sound = 0.0
     return Outcome(sound, faulty, *_compare_ranges(log, configuration, located))
 
 

@@ -109,7 +109,9 @@ class Search:
         repair = next((each for each in self._repairs if (each.kind, each.robots) == ("offset", ())), None)
         if repair is None or not all(fit.is_clean for fit in self.fits):  # Obstacles lengthen ranges too.
             return None
-        gain, meters = max(self._follow_offset(repair, sign) for sign in (1.0, -1.0))
+        (opposite_gain, _), (gain, meters) = sorted(self._follow_offset(repair, sign) for sign in (1.0, -1.0))
+        if opposite_gain > 0:  # If both signs gain, the score without an offset is low by chance.
+            return None
         return meters if gain >= TUNING.suspected_offset_gain else None
 
     def _follow_offset(self, repair: Repair, sign: float) -> tuple[float, float]:
