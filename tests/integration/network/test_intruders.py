@@ -99,7 +99,8 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
         assert rejected["too fast"] > 0.9 * sum(rejected.values())
         assert len(reports[robot]) > expected_updates / 2
         exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
-        assert exit_record["peak_rss_mb"] < 90.0
+        # The peak includes the program itself, which takes 86 MB without a flood. The flood may add 5 MB.
+        assert exit_record["peak_rss_mb"] < 86.0 + 5.0
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
