@@ -10,7 +10,8 @@ from math import floor, inf, nan
 import numpy as np
 from examples.formation import LOCATED, Formation, drive, scattered, slot_error
 
-from benchmarks.scoring import Options, describe_seeds, number, table
+from benchmarks.options import Options
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import ClosedLoop, Configuration, Estimate, LoopStep, Maneuvers, Status
 from dgorl.simulation.closed_loop import Controller
 

@@ -7,8 +7,10 @@ from dataclasses import replace
 
 import numpy as np
 
+from benchmarks.options import Options
 from benchmarks.paper import FIRST_SCORED_S, KNOWN, SEEDS
-from benchmarks.scoring import Options, describe_seeds, run, squared_errors, table, with_interval
+from benchmarks.scoring import run, squared_errors
+from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import WORLD, Scenario, se2, simulate
 from dgorl.comparison.experiment import one_robot
 from dgorl.comparison.experiment.statistics import ratio, root_ratio

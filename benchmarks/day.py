@@ -13,9 +13,10 @@ from multiprocessing import get_context
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benchmarks.scoring import Options, describe_seeds, number, table
+from benchmarks.options import Options
 from benchmarks.shifts import PERIOD_S, TEAM
 from benchmarks.site_scores import COLUMNS, SiteScores, Truth
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Configuration, Localizer, Scenario, Team, simulate
 from dgorl.measurements import known_at
 from dgorl.runtime.resources import peak_rss_mb

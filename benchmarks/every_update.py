@@ -7,7 +7,9 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from benchmarks import recordings, teams
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Log, simulate
 
 SEEDS = 5

@@ -6,7 +6,9 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from math import inf
 
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, median_time, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score
+from benchmarks.tables import describe_seeds, median_time, table
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
 from dgorl.evaluation.metrics import is_wrong
 from dgorl.evaluation.records import PairRecord

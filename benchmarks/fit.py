@@ -20,7 +20,7 @@ from scipy.optimize import minimize
 
 import dgorl
 from benchmarks import tracker_alone
-from benchmarks.scoring import number, table
+from benchmarks.tables import number, table
 from benchmarks.tracker_alone import Case, Result
 from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.se2 import Array

@@ -7,9 +7,11 @@ from typing import Literal
 
 import numpy as np
 
-from benchmarks.scoring import Options, describe_seeds, number, run, table
+from benchmarks.options import Options
+from benchmarks.scoring import run
 from benchmarks.shifts import DURATION_S, PERIOD_S, draw_shift
 from benchmarks.site_scores import COLUMNS, SiteScores, Truth
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import WORLD, Log, Scenario, localize, se2, simulate
 from dgorl.se2 import Array
 

@@ -17,7 +17,8 @@ import numpy as np
 from tests.support.live.memory import Air
 
 from benchmarks import live_agent
-from benchmarks.scoring import Options, describe_seeds, number, table
+from benchmarks.options import Options
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Configuration, Localizer, Scenario, simulate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.fleet import fleet as fleets

@@ -7,16 +7,9 @@ from dataclasses import replace
 
 import numpy as np
 
-from benchmarks.scoring import (
-    SCORE_COLUMNS,
-    Options,
-    describe_seeds,
-    run,
-    score,
-    squared_errors,
-    table,
-    with_interval,
-)
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score, squared_errors
+from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import Log, Scenario, simulate
 from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.comparison.experiment.bounds import bound

@@ -9,12 +9,7 @@ from typing import TypeVar, get_args
 
 import numpy as np
 
-from benchmarks.scoring import (
-    Score,
-    has_wrong_distance,
-    score,
-    squared_errors,
-)
+from benchmarks.scoring import Score, has_wrong_distance, score, squared_errors
 from dgorl import Log, Range, Scenario
 from dgorl.configuration import MeasuredOdometry
 from dgorl.evaluation.metrics import is_wrong

@@ -10,7 +10,8 @@ from math import ceil
 
 import numpy as np
 
-from benchmarks.scoring import Options, number, table
+from benchmarks.options import Options
+from benchmarks.tables import number, table
 from dgorl import Localizer, Scenario, simulate
 from dgorl.measurements import known_at
 from dgorl.runtime.resources import gc_frozen

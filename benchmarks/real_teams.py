@@ -10,7 +10,8 @@ from benchmarks.assemble import SIZES, assemble_team, read_radio, read_segments
 from benchmarks.data import PLATFORMS_FOLDER, RADIOS_FOLDER
 from benchmarks.data.platforms import PLATFORMS
 from benchmarks.data.range_errors import RADIOS
-from benchmarks.scoring import Options, number
+from benchmarks.options import Options
+from benchmarks.tables import number
 from benchmarks.team_scores import Outcomes, format_scores, judge_team
 from dgorl import DgorlError, Log
 

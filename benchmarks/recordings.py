@@ -5,7 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 import dgorl
-from benchmarks.scoring import SCORE_COLUMNS, Options, median_initialization_time, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, median_initialization_time, run, score
+from benchmarks.tables import table
 from dgorl import Bearing, Log, YawRate
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import known_at

@@ -36,8 +36,8 @@ from benchmarks import (
     tags,
     teams,
 )
+from benchmarks.options import Options
 from benchmarks.safeguards import worth
-from benchmarks.scoring import Options
 from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"

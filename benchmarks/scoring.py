@@ -1,17 +1,15 @@
-"""The options, scores and table format that all sections of the results page share."""
+"""The scores of accuracy and consistency that all benchmarks share."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass
 from math import inf, nan
-from pathlib import Path
 
 import numpy as np
 
-from benchmarks.data import FOLDER
-from dgorl import Log, Scenario, Status
-from dgorl.comparison.experiment.statistics import bootstrap
+from benchmarks.tables import median_time, number
+from dgorl import Log, Status
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
@@ -22,33 +20,8 @@ WRONG_DISTANCE_M = 1.5
 """A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""
 SCORE_FREEDOM = 6.0
 """The log score is that of Student's distribution with these degrees of freedom, so that no pose dominates it."""
-RESERVED_SEED = 1000
-"""The first seed of the real teams, the shifts and the day. No change of the estimator may be judged on these teams."""
 NEAR_M = 10.0
 SCORE_COLUMNS = ("RMSE (m)", "Located (%)", "Wrong (%)", "Coverage (%)", "RMSE, all (m)")
-
-
-@dataclass(frozen=True)
-class Options:
-    """The command-line options that affect the measurements."""
-
-    data: Path | None = None
-    seeds: int | None = None
-    first_seed: int = 0
-    seconds: float = inf
-    tracks: Path = FOLDER
-
-    def seed_range(self, default_count: int) -> range:
-        """Return the random seeds for one benchmark. ``default_count`` applies unless ``--seeds`` was given."""
-        return range(self.first_seed, self.first_seed + (self.seeds or default_count))
-
-    def reserved_seeds(self, default_count: int) -> range:
-        """Return the seeds of a benchmark whose figures the README repeats. They count from ``RESERVED_SEED``."""
-        return replace(self, first_seed=RESERVED_SEED + self.first_seed).seed_range(default_count)
-
-    def scenario(self, scenario: Scenario, seed: int) -> Scenario:
-        """Return the scenario with the seed, shortened to ``seconds``."""
-        return replace(scenario, seed=seed, steps=int(min(scenario.steps, self.seconds / scenario.period)))
 
 
 @dataclass(frozen=True)
@@ -145,52 +118,6 @@ def log_score(pairs: Sequence[PairRecord]) -> float:
 def median_initialization_time(pairs: Sequence[PairRecord]) -> str:
     """Return the median time until a pair is first located, as a table cell."""
     return median_time(pair.t[pair.located].min(initial=inf) - pair.t[0] for pair in pairs)
-
-
-def median_time(times: Iterable[float]) -> str:
-    """Format the median of durations in seconds. Infinity stands for an event that never happened."""
-    values = list(times)
-    median = float(np.median(values)) if values else nan
-    return "never" if median == inf else number(median, 1)
-
-
-def number(value: float | None, decimals: int = 2) -> str:
-    """Format a number, or a dash if there is none."""
-    return "–" if value is None or np.isnan(value) else f"{value:.{decimals}f}"
-
-
-def with_interval(per_trial: Sequence[object], statistic: Callable[[Array], Array], decimals: int = 2) -> str:
-    """Format a statistic of sums over trials, with its 95 % bootstrap interval."""
-    sums = np.array(per_trial, dtype=float)
-    with np.errstate(invalid="ignore"):
-        value = float(statistic(sums.sum(axis=0)))
-    low, high = bootstrap(sums, statistic)
-    interval = f" ({number(low, decimals)} to {number(high, decimals)})" if len(sums) > 1 and np.isfinite(value) else ""
-    return number(value, decimals) + interval
-
-
-def median_with_interval(per_trial: Sequence[float]) -> str:
-    """Format the median of the trials that have a value, with its 95 % bootstrap interval."""
-    values = [value for value in per_trial if np.isfinite(value)]
-    if not values:
-        return number(nan)
-
-    def median(counts: Array) -> Array:
-        medians = np.apply_along_axis(lambda row: np.median(np.repeat(values, row.astype(int))), -1, counts)
-        return np.asarray(medians)
-
-    return with_interval(list(np.eye(len(values))), median)  # The sums then count how often each trial is drawn.
-
-
-def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """Return a Markdown table."""
-    first, *others = (f"| {' | '.join(row)} |" for row in (header, *rows))
-    return "\n".join([first, "|---" * len(header) + "|", *others])
-
-
-def describe_seeds(seeds: range) -> str:
-    """Return a sentence that names the seeds."""
-    return f"Seed {seeds[0]}." if len(seeds) == 1 else f"Seeds {seeds[0]} to {seeds[-1]}, pooled."
 
 
 def _mean(values: Array) -> float:

@@ -9,16 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from benchmarks.scoring import (
-    NEAR_M,
-    Options,
-    describe_seeds,
-    is_wrong_and_near,
-    run,
-    squared_errors,
-    table,
-    with_interval,
-)
+from benchmarks.options import Options
+from benchmarks.scoring import NEAR_M, is_wrong_and_near, run, squared_errors
+from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import Scenario, simulate
 from dgorl.comparison.experiment.statistics import ratio, root_ratio
 from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees

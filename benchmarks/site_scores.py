@@ -8,7 +8,8 @@ from math import nan
 
 import numpy as np
 
-from benchmarks.scoring import NEAR_M, number
+from benchmarks.scoring import NEAR_M
+from benchmarks.tables import number
 from dgorl import WORLD, Estimate, Scenario, Status, se2
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 from dgorl.se2 import Array

@@ -14,17 +14,10 @@ import numpy as np
 from threadpoolctl import threadpool_limits
 
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN
+from benchmarks.options import Options
 from benchmarks.population import MISLED_S, Outcome, judge
-from benchmarks.scoring import (
-    Options,
-    is_wrong_and_near,
-    median_time,
-    number,
-    run,
-    squared_errors,
-    table,
-    with_interval,
-)
+from benchmarks.scoring import is_wrong_and_near, run, squared_errors
+from benchmarks.tables import median_time, number, table, with_interval
 from dgorl.comparison.experiment.statistics import ratio, root_ratio
 from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord

@@ -13,7 +13,9 @@ from typing import Any
 
 import dgorl
 from benchmarks import recordings, teams
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, score
+from benchmarks.tables import describe_seeds, table
 from dgorl import Log, Scenario, simulate
 from dgorl.evaluation.records import PairRecord, collect
 from dgorl.logs.writer import write_folder

@@ -9,7 +9,9 @@ from typing import TypeVar
 
 import numpy as np
 
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario, simulate
 from dgorl.comparison.bench.cases import GRAPHS
 from dgorl.comparison.experiment.experiments import available

@@ -5,7 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf
 
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, median_time, number, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score
+from benchmarks.tables import describe_seeds, median_time, number, table
 from dgorl import Scenario, simulate
 from dgorl.evaluation.records import PairRecord
 from dgorl.simulation.world import move

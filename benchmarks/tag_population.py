@@ -10,8 +10,10 @@ from typing import Literal
 
 import numpy as np
 
+from benchmarks.options import Options
 from benchmarks.population import Outcome, judge, summarize
-from benchmarks.scoring import Options, number, run, table
+from benchmarks.scoring import run
+from benchmarks.tables import number, table
 from dgorl import Bearing, Log, Scenario, se2, simulate
 from dgorl.measurements import Movement
 

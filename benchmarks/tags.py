@@ -7,7 +7,9 @@ from dataclasses import replace
 import numpy as np
 
 from benchmarks import tag_population
-from benchmarks.scoring import SCORE_COLUMNS, Options, describe_seeds, number, run, score, table
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, run, score
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario, simulate
 
 SEEDS, FIRST_SCORED_S = 3, 10.0

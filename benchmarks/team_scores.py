@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from benchmarks.population import Outcome, judge, summarize
-from benchmarks.scoring import median_with_interval, number, run, table
+from benchmarks.scoring import run
+from benchmarks.tables import median_with_interval, number, table
 from dgorl import Log
 
 COLUMNS = ("Teams", "Median RMSE (m)", "Located (%)", "Coverage (%)", "Teams misled", "Longest (s)")

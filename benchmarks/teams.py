@@ -4,16 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from benchmarks.scoring import (
-    SCORE_COLUMNS,
-    Options,
-    describe_seeds,
-    median_initialization_time,
-    number,
-    run,
-    score,
-    table,
-)
+from benchmarks.options import Options
+from benchmarks.scoring import SCORE_COLUMNS, median_initialization_time, run, score
+from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario, simulate
 
 SEEDS = 5

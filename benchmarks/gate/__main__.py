@@ -18,7 +18,7 @@ from threadpoolctl import threadpool_limits
 from benchmarks.gate.comparison import FIGURES, Change, Results, compare, most_changed, score_changes
 from benchmarks.gate.results import STORED, Result, measure, read, write
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN, GateTeam, draw_round
-from benchmarks.scoring import number
+from benchmarks.tables import number
 from dgorl import DgorlError
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.logs.writer import write_folder

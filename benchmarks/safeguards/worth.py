@@ -13,9 +13,10 @@ from threadpoolctl import threadpool_limits
 from benchmarks.gate.results import Result
 from benchmarks.gate.results import measure as measure_team
 from benchmarks.gate.teams import GateTeam, draw_round
+from benchmarks.options import Options
 from benchmarks.safeguards.patches import Switch, applied, watching
 from benchmarks.safeguards.switches import SWITCHES, find_switch
-from benchmarks.scoring import Options, describe_seeds, table
+from benchmarks.tables import describe_seeds, table
 from dgorl.se2 import Array
 
 HEADER = (

@@ -9,7 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 from benchmarks import faults, results
-from benchmarks.scoring import median_with_interval, score
+from benchmarks.scoring import score
+from benchmarks.tables import median_with_interval
 
 from dgorl import Scenario, Status, simulate
 from dgorl.evaluation.records import PairRecord
