@@ -26,6 +26,7 @@ from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.estimator.expansion.guesses.candidate_graphs import (
     add_new_components,
     fresh_component,
+    mirror_guess,
     near_best,
     rigid_shapes,
     side_by_side,
@@ -112,8 +113,21 @@ def expand(
     )
     # Wherever two robots passed close to each other, try the flipped solution as another initial guess.
     other = flipped_guesses(graph, optima.poses[0], close_passes_in(graph.window, optima.poses[0], base))
-    optima = distinct(concatenate_optima(optima, graph.optimize(other, optima.values[0]))) if len(other) else optima
+    optima = _add_variations(graph, optima, other)
+    if not find_curved_paths(step, graph, optima.poses[0]):
+        optima = _add_variations(graph, optima, mirror_guess(step, graph, optima.poses[0]))
     return build_hypothesis_set(step, graph, optima, union, base, before)
+
+
+def _add_variations(graph: HypothesisGraph, optima: Optima, starts: Array) -> Optima:
+    """Add the optima that are reached from ``starts`` (B, N, 3), which fit the ranges as the best optimum does.
+
+    They skip the coarse graph. Its convex kernels would lose the best optimum's blocked links and calibration, and an
+    equally probable solution would end in a worse local optimum.
+    """
+    if not len(starts):
+        return optima
+    return distinct(concatenate_optima(optima, graph.optimize(starts, optima.values[0])))
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:

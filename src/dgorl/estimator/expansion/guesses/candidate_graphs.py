@@ -163,6 +163,12 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
     return near.starts(np.concatenate(poses_by_body))
 
 
+def mirror_guess(step: Step, graph: HypothesisGraph, poses: Array) -> Array:
+    """Return the initial guess (1, N, 3) that is the mirror image of a solution's ``poses`` (N, 3)."""
+    shapes = shapes_of(graph, poses, graph.drift(), step.seed)
+    return shapes.starts(Reflections(shapes).mirror_image())
+
+
 def rigid_shapes(step: Step, union: Component, components: Sequence[Component]) -> Component:
     """Return the trajectories that the search moves as rigid shapes.
 
