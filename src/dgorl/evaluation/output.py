@@ -28,7 +28,7 @@ from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.outages import describe_outages
 from dgorl.evaluation.records import PairRecord, Records
-from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, suggest_settings
+from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, find_usual_odometry, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.io.text import as_dict
@@ -97,7 +97,7 @@ def write(
         "calibration": calibration,
         **({"wrong_settings": wrong} if (wrong := describe_wrong_settings(calibration, configuration)) else {}),
         **({"suggested_settings": suggest_settings(calibration, configuration)} if wrong else {}),
-        "odometry": dict(records.calibrations[-1].odometry) if records.calibrations else {},
+        "odometry": find_usual_odometry(records.calibrations),
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), with_cleared=False),
         "stalls": find_stalls(records.between_robots()),

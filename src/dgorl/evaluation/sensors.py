@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import log
 from operator import mul, sub
-from statistics import median
+from statistics import median, mode
 from typing import Any, NamedTuple
 
 from dgorl.configuration import Configuration
@@ -195,6 +195,17 @@ def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, s
         return []
     advice = "if the radio's library smooths them, turn its filter off; if the odometry is a command, set motion.lag"
     return [(f"the ranges lag the odometry by {delay:.1f} s or more", advice)]
+
+
+def find_usual_odometry(calibrations: Sequence[TeamCalibration]) -> dict[str, str]:
+    """Return the odometry type that each robot had most often in the second half of a run.
+
+    The estimate needs time to settle, and a few blocked ranges can raise it for a moment.
+    """
+    settled = calibrations[len(calibrations) // 2 :]
+    newest_first = [each.odometry for each in reversed(settled)]
+    robots = newest_first[0] if newest_first else {}
+    return {robot: mode(types[robot] for types in newest_first if robot in types) for robot in robots}
 
 
 def describe_odometry(types: Mapping[str, str]) -> list[str]:

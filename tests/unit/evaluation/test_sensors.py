@@ -10,7 +10,13 @@ import pytest
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.output import calibration_lines
-from dgorl.evaluation.sensors import as_rows, describe_odometry, describe_unexpected_noise, describe_wrong_settings
+from dgorl.evaluation.sensors import (
+    as_rows,
+    describe_odometry,
+    describe_unexpected_noise,
+    describe_wrong_settings,
+    find_usual_odometry,
+)
 
 
 def noise(kind: str, *factors: float, sigma: float = 0.1, released: bool = True) -> tuple[LearnedParameter, ...]:
@@ -90,6 +96,23 @@ def test_a_scale_is_advised_on_top_of_the_odometry_type() -> None:
     assert describe_wrong_settings(rows, skid) == ["devices.r1.angular_scale is about 0.99, not 0.6"]
     own = merge(skid, {"devices": {"r1": {"angular_scale": 0.8}}}, "the test")
     assert describe_wrong_settings(rows, own) == ["devices.r1.angular_scale is about 1.3, not 0.8"]
+
+
+@pytest.mark.parametrize(
+    ("types", "usual"),
+    [
+        ("generic generic generic generic generic poor", "generic"),
+        ("generic generic generic generic poor poor", "poor"),
+        ("poor", "poor"),
+    ],
+)
+def test_a_run_has_the_odometry_type_on_which_it_settles(types, usual):
+    calibrations = [TeamCalibration(5.0 * k, (), (), odometry={"r1": name}) for k, name in enumerate(types.split())]
+    assert find_usual_odometry(calibrations) == {"r1": usual}
+
+
+def test_a_run_without_a_calibration_has_no_odometry_types():
+    assert find_usual_odometry(()) == {}
 
 
 def test_the_odometry_types_are_listed_by_robot() -> None:

@@ -16,7 +16,7 @@ from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormatio
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.records import PairRecord, Records, truth_at
-from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry
+from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
@@ -341,8 +341,7 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         title, unit, nominal = panel_labels(name)
         shown = {", ".join(owners) or "team": _columns(table) for owners, table in sorted(series.items())[:MAX_SERIES]}
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
-    last = records.calibrations[-1:]
-    notes = [note for c in last for note in describe_odometry(c.odometry)]
+    notes = describe_odometry(find_usual_odometry(records.calibrations))
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,
