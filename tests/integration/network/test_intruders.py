@@ -32,6 +32,11 @@ def rejections(report: Report) -> Counter[str]:
     return Counter({reason: count for reason, count in report.rejected.items() if reason not in STARTUP_REJECTIONS})
 
 
+def peak_memory_mb(fleet, robot):
+    exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
+    return exit_record["peak_rss_mb"]
+
+
 def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Path) -> None:
     fleet = simulated(tmp_path, seconds=9.0, settle=4.0)
     prepare(fleet)
@@ -74,7 +79,13 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
 @pytest.mark.slow
 def test_agents_survive_a_flood(tmp_path: Path) -> None:
     """Updates continue, memory stays bounded, and afterwards all agents have all data."""
-    fleet = simulated(tmp_path, seconds=9.0, settle=10.0)  # extra time for a busy machine
+    quiet = simulated(tmp_path / "quiet", seconds=9.0, settle=10.0)  # extra time for a busy machine
+    prepare(quiet)
+    with agents(quiet) as processes:
+        for _ in play(quiet, processes):
+            pass
+
+    fleet = simulated(tmp_path / "flooded", seconds=9.0, settle=10.0)
     prepare(fleet)
     victim, *others = reversed(fleet.log.robots)
     recorded = load_key(fleet.folder / f"{victim}.key")
@@ -98,9 +109,7 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
         assert 1000 < sum(rejected.values()) < sent, "the sender's connection dropped the remaining messages"
         assert rejected["too fast"] > 0.9 * sum(rejected.values())
         assert len(reports[robot]) > expected_updates / 2
-        exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
-        # The peak includes the program itself, which takes 86 MB without a flood. The flood may add 5 MB.
-        assert exit_record["peak_rss_mb"] < 86.0 + 5.0
+        assert peak_memory_mb(fleet, robot) < peak_memory_mb(quiet, robot) + 5.0
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
