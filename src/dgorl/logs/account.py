@@ -87,7 +87,7 @@ class Account:
     @property
     def used_text(self) -> str:
         """The counts of the measurements that were used, as one phrase."""
-        return ", ".join(f"{count:,} {label}" for label, count in self.used.items()) or "no measurements"
+        return ", ".join(_with_label(count, label) for label, count in self.used.items()) or "no measurements"
 
     def lines(self) -> list[str]:
         """Return the summary as a few lines of plain text.
@@ -110,6 +110,11 @@ def account_of(log: Log) -> Account:
         used[_LABELS[base_class(measurement_class)]] += count
     ordered = {label: used[label] for label in _LABELS.values() if used[label]}
     return Account(log.robots, ordered, {why: count for why, count in log.skipped.items() if count}, dict(log.unread))
+
+
+def _with_label(count: int, plural: str) -> str:
+    singular = "fix" if plural == _LABELS[Fix] else plural.removesuffix("s")
+    return f"{count:,} {singular if count == 1 else plural}"
 
 
 def _shortened(lines: list[str], what: str) -> list[str]:

@@ -187,7 +187,7 @@ def test_the_input_summary_lists_invalid_rows_and_unread_files(tmp_path: Path) -
     assert (sum(log.skipped.values()), len(log.skipped)) == (7, 7)
     assert log.unread.keys() == {"ranges_old.csv", "rssi.xlsx", "imu.csv"}
     lines = account_of(log).lines()
-    assert lines[0] == "Input: 118 odometry steps, 60 ranges, 1 RSSI values from 2 robots."
+    assert lines[0] == "Input: 118 odometry steps, 60 ranges, 1 RSSI value from 2 robots."
     assert "Left out 1: zero range (ranges.csv:63)." in lines
     assert "Not read: ranges_old.csv (ranges.csv is read instead)." in lines
 
