@@ -184,6 +184,7 @@ def test_two_agents_exchange_data_and_exit_cleanly(launch: Callable[..., Process
     resumed = again.event("joined")
     assert joined is not None
     assert resumed is not None
+    assert (joined["resumed"], resumed["resumed"]) == (False, True)
     assert resumed["epoch"] == joined["epoch"]
     assert resumed["next"] > used["r2", int(joined["epoch"], 16)].high
     until(again.estimates)

@@ -268,7 +268,7 @@ class _Process:
             what = "joined without a journal: the robot's own measurements are held back until the disk recovers"
             log.error(what, extra={"fields": fields | {"why": journal.refused}})
             return
-        fields |= {"epoch": f"{journal.epoch:016x}", "next": journal.next_sequence}
+        fields |= {"epoch": f"{journal.epoch:016x}", "next": journal.next_sequence, "resumed": journal.last is not None}
         log.info("joined", extra={"fields": fields})
 
     def _loop(self, agent: Agent, should_restart: Callable[[], bool] = lambda: False) -> bool:
