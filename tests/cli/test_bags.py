@@ -65,6 +65,14 @@ def test_a_written_map_gives_the_same_result_as_the_inferred_one(dgorl: Dgorl, b
     assert "already exists" in error_line(dgorl("inspect", bag, "--write", tmp_path / "map.yaml"))
 
 
+def test_a_map_is_not_recommended_for_a_bag_that_dgorl_wrote(dgorl, small, tmp_path):
+    assert dgorl("convert", small, tmp_path / "log.mcap", "--drop", "estimates").returncode == 0
+    done = dgorl("inspect", tmp_path / "log.mcap", "--write", tmp_path / "map.yaml")
+    assert "run it without a topic map" in done.stdout
+    assert "--topic-map" not in done.stdout
+    assert "run it without a topic map" in (tmp_path / "map.yaml").read_text()
+
+
 @pytest.mark.long
 def test_doctor_uses_a_map_and_calibrate_refuses_one_without_a_bag(
     dgorl: Dgorl, bag: Path, small: Path, tmp_path: Path

@@ -29,9 +29,7 @@ Folder = Annotated[Optional[Path], arg(metavar="DIR", help_behavior_hint=_NO_HIN
 FromTime = Annotated[str | None, arg(name="from", metavar="TIME", help_behavior_hint="")]
 UntilTime = Annotated[str | None, arg(metavar="TIME", help_behavior_hint="")]
 File = Annotated[Optional[Path], arg(metavar="FILE", help_behavior_hint=_NO_HINT)]  # noqa: UP045
-TopicMap = Annotated[
-    Path | None, arg(name="topic-map", aliases=("--map",), metavar="FILE", help_behavior_hint=_NO_HINT)
-]
+TopicMap = Annotated[Path | None, arg(aliases=("--topic-map",), metavar="FILE", help_behavior_hint=_NO_HINT)]
 OutFolder = Annotated[Path | None, arg(metavar="DIR", help_behavior_hint=_NO_HINT, aliases=("-o",))]
 OutFile = Annotated[Path | None, arg(metavar="FILE", help_behavior_hint=_NO_HINT, aliases=("-o",))]
 LogPath = Annotated[Path | None, arg(metavar="LOG", help_behavior_hint=_NO_HINT)]

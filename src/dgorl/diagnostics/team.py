@@ -11,6 +11,7 @@ from statistics import median
 from dgorl.configuration import supplied_settings
 from dgorl.diagnostics.beacons import coincident_beacons
 from dgorl.diagnostics.findings import Finding, note, ok, problem, warning
+from dgorl.estimate import ReasonCode, Status
 from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
@@ -43,9 +44,10 @@ LOSSY = 0.3
 CONNECT_TIMEOUT_S = 1.0
 """The timeout in seconds for a test connection."""
 
+SHARE_ONE_FILE = "copy one team.yaml to all robots, and restart their agents or reload them with `kill -HUP PID`"
 ADVICE = {
     Reason.VERSION: "the sender uses a newer data format; upgrade dgorl on the machine that rejects it",
-    Reason.CONFIGURATION: "copy one team.yaml to all robots, and send SIGHUP to their agents",
+    Reason.CONFIGURATION: SHARE_ONE_FILE,
     Reason.SIGNATURE: "a sender signs with a key that is not in team.yaml; see `dgorl keys --show`",
     Reason.TEAM: "messages of another team arrive under this team's Zenoh keys",
     Reason.SENDER: "a sender uses another robot's name; check which machines are on this network",
@@ -58,7 +60,7 @@ ADVICE = {
     Reason.ENDED: (
         "another machine runs or ran under this robot's name; stop that machine's agent, and the robot then rejoins"
     ),
-    "bad line": "its sensors write lines that the agent cannot read; its log quotes them",
+    "bad line": "the agent refuses lines of its sensors, for their format or their time; its log gives the reason",
     "journal": "its journal cannot be written; its log gives the reason",
 }
 """Advice for each reason for rejecting a message that never occurs in a healthy team.
@@ -94,9 +96,8 @@ def diagnosis(heard: Heard, knock: Callable[[str], str] | None = None) -> tuple[
 def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     team, robots = heard.team, heard.watch.robots
     if team.insecure:
-        yield note(
-            AREA, f"team {team.team} does not sign its messages, so anyone on the network can inject data", "use keys"
-        )
+        what = f"team {team.team} does not sign its messages, so anyone on the network can inject data"
+        yield note(AREA, what, "create keys with `dgorl keys`, as in docs/tutorials/raspberry-pi-team.md")
     there = [robot for robot in robots if robot in heard.present or robots[robot].epoch is not None]
     if not there:
         yield _team_unreachable(heard)
@@ -107,14 +108,19 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     if nameless := heard.nameless or int(heard.watch.nameless > 0):
         what = f"network participants whose names are not valid robot names: {nameless}"
         yield problem(AREA, what, "check which machines are on this network")
+    yield from _files(heard)
     for robot in there:
         yield from _message_problems(heard, robots[robot])
-        yield from _own_reports(robots[robot], robots)
+        yield from _own_reports(heard, robots[robot])
+    if unlinked := [robot for robot in there if _is_unlinked(robots[robot])]:
+        what = f"no measurement links {', '.join(unlinked)} to any peer"
+        yield warning(
+            RADIO, what, "if the robots are within reach, check that their radios' ranges arrive at the agents"
+        )
     for name in heard.watch.silent_radios(heard.now):
         yield warning(RADIO, f"{name}: its radio {SILENT}", SILENT_ADVICE)
     yield from (warning(FIX, fault.what, fault.advice) for fault in heard.watch.wrong_fixes(heard.now))
     yield from _upgrades(heard)
-    yield from _files(heard)
     yield from coincident_beacons(team.configuration)
     yield from (warning("config", what, "") for what in describe_unknown_names(team.configuration, team.robots))
     yield from _lateness(heard, there)
@@ -220,7 +226,7 @@ def _files(heard: Heard) -> Iterator[Finding]:
         what = (
             f"{', '.join(names)}: a different team.yaml is in use (hash {key.hex()}, but {own.hex()} on this machine)"
         )
-        yield problem(AREA, what, "copy one file to all robots, and send SIGHUP to their agents")
+        yield problem(AREA, what, SHARE_ONE_FILE)
     if groups and not others:
         yield ok(AREA, f"all robots that sent messages use this team.yaml (hash {own.hex()})")
     versions = {seen.bulletin.version for seen in heard.watch.robots.values() if seen.bulletin}
@@ -244,7 +250,20 @@ def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
             yield problem(AREA, what, ADVICE[reason])
 
 
-def _own_reports(seen: Seen, team: Collection[str]) -> Iterator[Finding]:
+def _is_unlinked(seen: Seen) -> bool:
+    """Return whether a robot has the data of some peers, but neither a pose of any nor a measurement that links it."""
+    peers = seen.bulletin.peers.values() if seen.bulletin else ()
+    has_data = any(peer.reason_code is ReasonCode.NOT_LINKED for peer in peers)
+    return has_data and all(peer.status is Status.ISOLATED for peer in peers)
+
+
+def _have_same_file(heard: Heard, one: Seen, other: Seen) -> bool:
+    """Return whether two robots may use the same team file. Otherwise, they reject all messages of each other."""
+    hashes = {one.configuration, other.configuration} - {None}
+    return len(hashes) < 2 or all(each in heard.team.accepted_hashes for each in hashes)
+
+
+def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report the rejected input and the lossy links that a robot lists in its own status messages."""
     bulletin = seen.bulletin
     if bulletin is None:
@@ -262,10 +281,13 @@ def _own_reports(seen: Seen, team: Collection[str]) -> Iterator[Finding]:
     if lossy:
         advice = "the link is weak, so data arrives late or through other robots"
         yield warning(AREA, f"{seen.robot} loses many messages from: {', '.join(lossy)}", advice)
-    unheard = sorted(bulletin.present & set(team) - set(bulletin.losses))
+    compatible = {robot for robot, other in heard.watch.robots.items() if _have_same_file(heard, seen, other)}
+    unheard = sorted(bulletin.present & compatible - set(bulletin.losses))
     if unheard:
         what = f"{seen.robot} accepts no messages from {', '.join(unheard)}, although they are on its network"
-        yield warning(AREA, what, "check its rejections, and whether those robots can reach it directly")
+        yield warning(
+            AREA, what, "unless another finding explains that, check whether those robots can reach it directly"
+        )
 
 
 def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
@@ -278,6 +300,8 @@ def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
         for other, seen in heard.watch.robots.items():
             now, before = seen.bulletin, seen.earlier
             if other == robot or now is None or before is None or now is before or not seen.live(heard.now):
+                continue
+            if not _have_same_file(heard, seen, heard.watch.robots[robot]):
                 continue
             peer, earlier = now.peers.get(robot), before.peers.get(robot)
             if peer is not None and peer.age is not None and earlier is not None and earlier.age is not None:

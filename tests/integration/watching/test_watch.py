@@ -16,6 +16,7 @@ from dgorl.live.telemetry.observer import Observer
 from dgorl.live.transport.faults import Faults
 from dgorl.live.transport.network import Network
 from dgorl.protocol.bundles.keys import UNSIGNED
+from tests.support.live.memory import MemoryTransport
 from tests.support.live.watched_team import ROBOTS, WatchedTeam, started
 
 
@@ -146,6 +147,25 @@ def test_another_team_file_is_named(lab: type) -> None:
     outsider = replace(team.file, substep=1.0)
     messages = [f.what for f in diagnosis(Heard(outsider, partial_view, {"r1", "r2"}, team.air.now, 5.0))]
     assert "team.yaml on this machine differs from the team file of r1, r2" in messages
+
+
+def test_another_team_file_is_the_first_finding_and_no_sensor_or_link_is_blamed(lab):
+    team = started(lab())
+    team.stop("r3")
+    team.start("r3", replace(team.file, configuration=replace(team.file.configuration, history=60.0)))
+    team.run(8.0)
+    assert team.problems()[0].startswith("r3: a different team.yaml")
+    assert not [f for f in team.findings() if "has stopped" in f.what or "accepts no messages" in f.what]
+
+
+@pytest.mark.parametrize("has_poses", [True, False])
+def test_a_team_without_any_range_gets_a_warning_unless_it_has_poses(lab, has_poses, monkeypatch):
+    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
+    team = lab()
+    if not has_poses:
+        team.file = replace(team.file, starts={})
+    warnings = [f.what for f in started(team).findings() if f.level == Level.WARNING]
+    assert warnings == ([] if has_poses else ["no measurement links r1, r2, r3 to any peer"])
 
 
 def test_an_insecure_team_gets_a_note(lab: type) -> None:

@@ -61,8 +61,8 @@ class Options(RobotOptions):
     """Read this robot's measurements as JSON lines from stdin."""
     local: Endpoint = None
     """Exchange JSON lines over Zenoh on loopback, such as tcp/127.0.0.1:7448."""
-    origin: Annotated[Seconds, arg(name="recording-start", aliases=("--origin",))] = None
-    """Simulate a clock, as `dgorl fleet` does, for a recording that begins at this time."""
+    origin: Annotated[Seconds, arg(aliases=("--recording-start",))] = None
+    """Play back a recording that begins at this time, on a simulated clock. A real robot needs no such option."""
     at: Seconds = None
     """Time on the monotonic clock at which the recording begins (default: the first line of stdin)."""
     rate: Annotated[float, arg(metavar="FACTOR")] = 1.0

@@ -36,6 +36,7 @@ from dgorl.logs.contents import Series, contents
 from dgorl.logs.convert.recorded import is_exported_log, topic_uses
 
 NEW_FILE = "give --write the name of a new file"
+NEEDS_NO_MAP = "DGORL wrote this bag, so run it without a topic map. This map may leave out some of its measurements."
 WIDE_TERMINAL = 100
 """A terminal of this width has room for the full names of message types."""
 
@@ -66,6 +67,7 @@ class _Contents:
     notes: tuple[str, ...]
     unread: Mapping[str, str]
     guess: Guess | None = None
+    is_export: bool = False
 
 
 def main(options: Options) -> None:
@@ -95,7 +97,9 @@ def main(options: Options) -> None:
     unread = (f"Not read: {name} ({reason})." for name, reason in found.unread.items())
     for line in (*found.notes, *unread, *(f"Open: {question}." for question in questions)):
         print_line(out, line)
-    if options.write is not None:
+    if options.write is not None and found.is_export:
+        print_line(out, f"Map: {options.write}.")
+    elif options.write is not None:
         print_line(out, f"Map: {options.write}; use it with `dgorl run BAG --topic-map {options.write}`.")
 
 
@@ -104,17 +108,21 @@ def _bag(options: Options) -> _Contents:
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
         guessed = guess(bag, load_members(options.config))
         taken = uses(guessed.map, bag.topics)
-        if is_exported_log(bag):
+        is_export = is_exported_log(bag)
+        if is_export:
             guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), topic_uses(bag)
         series = {name: Series(name, topic.type, taken.get(name, "")) for name, topic in bag.topics.items()}
         count = sum(topic.count for topic in bag.topics.values())
         for topic, stamp, _ in with_progress(bag.messages(bag.topics), count, terminal(stderr=True)):
             series[topic].take(stamp * 1e-9)
         notes = bag.notes
-        if options.write is not None and not guessed.open and not is_exported_log(bag):
+        if options.write is not None and is_export:
+            notes = [*notes, NEEDS_NO_MAP]
+        elif options.write is not None and not guessed.open:
             guessed, inferences = _with_inferences(bag, guessed, options)
             notes = [*notes, *inferences]
-        return _Contents(list(series.values()), tuple(notes), {**bag.unread, **guessed.passed_over}, guessed)
+        unread = {**bag.unread, **guessed.passed_over}
+        return _Contents(list(series.values()), tuple(notes), unread, guessed, is_export)
 
 
 def _with_inferences(bag: Bag, guessed: Guess, options: Options) -> tuple[Guess, list[str]]:

@@ -53,7 +53,7 @@ Frame = Annotated[Optional[str], arg(metavar="FRAME", help_behavior_hint="")]  #
 class Options(RobotOptions):
     """The options of ``dgorl ros2``."""
 
-    map: Annotated[Path, arg(name="topic-map", aliases=("--map",), metavar="FILE")]
+    map: Annotated[Path, arg(aliases=("--topic-map",), metavar="FILE")]
     """The YAML file that assigns topics to sensors."""
     msgs: Folder = None
     """A folder with the .msg files of custom types, if ROS is not used."""

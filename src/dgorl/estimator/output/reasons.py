@@ -42,7 +42,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
     ReasonCode.NOT_LINKED: (
         "no measurement connects the two robots",
-        "come into radio range; without radios, both robots need fixes",
+        "check the radios, or come into their range; without radios, both robots need fixes",
     ),
     ReasonCode.OUT_OF_REACH: (
         "no radio reaches {robot}, and the uncertainty of its position by odometry and any fixes exceeds the limit",

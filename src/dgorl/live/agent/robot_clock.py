@@ -141,4 +141,5 @@ def wait_for_start(lines: LinesIn) -> float:
     try:
         return float(line)
     except ValueError:
-        raise ConfigurationError(f"stdin: the first line must be the start time in seconds, got {line!r}") from None
+        what = f"stdin: the first line must be the start time in seconds, got {line!r}"
+        raise ConfigurationError(f"{what}; pass --at, or leave out --recording-start on a real robot") from None
