@@ -2,7 +2,9 @@
 
 The letters of a vertex name its robot, so A100 is a pose of robot A. Vertices are ground truth, and priors are known
 initial poses or known beacon positions. An EDGE_SE2 from a vertex to the same robot's next vertex is odometry, and one
-between two robots is a relative pose. Landmarks become beacons.
+between two robots is a relative pose. Landmarks become beacons. Their positions are known if σ is at most 0.3 m.
+An EDGE_SE2_XY is a range and a bearing, and an EDGE_RANGE is a range. Odometry of more than 60 s is a gap. Timestamps
+may be in s, ms, µs or ns.
 
 In files that were made from recordings, a vertex has the timestamp of the motion capture system, and the edge that ends
 at it has the timestamp of the odometry. The two can differ, so odometry is timed by its own edges where possible.

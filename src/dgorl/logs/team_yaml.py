@@ -23,7 +23,9 @@ from dgorl.sensing.kinds import KINDS
 FORMAT_VERSION = 4
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
-A log gets the oldest version that can hold it, as ``docs/reference/compatibility.md`` lists.
+A log gets the oldest version that can hold it. Version 2 added tags, measured positions, ``carried``, ``reference`` and
+the sensor settings that release 0.4.0 lacks. Version 3 added fixes with their settings, and ``motion.stays_when_off``.
+Version 4 added an operator's pose.
 """
 
 SECTIONS = (

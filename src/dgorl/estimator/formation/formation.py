@@ -9,7 +9,7 @@ poses observable. It turns the measurements of one sliding window into a ``TeamF
    of the robots, weighted by range.
 3. Algorithm 1 keeps the edges that satisfy the motion constraint J R V ≠ 0. A rotation never cancels a velocity, so the
    constraint means that the observed robot moves. Here an edge is kept if either of its robots has moved significantly
-   compared with its odometry noise (see ``stationary``). The remaining graph is the ERPMG.
+   compared with its odometry noise (see ``standstill``). The remaining graph is the ERPMG.
 4. Algorithm 2 tests the rank of the spectral matrix C(G_E). If every edge satisfies the motion constraint, this rank is
    d (n − λ), for n robots, λ connected components and d = 3 degrees of freedom per robot. This module uses that
    formula, which the tests compare with the matrix itself. The team is observable if the rank is d (n − 1), which means

@@ -1,6 +1,8 @@
 """The default transport: peer-to-peer Zenoh, embedded in the agent's process.
 
 Messages use the keys ``dgorl/TEAM/ROBOT/CHANNEL``, and presence uses the liveliness tokens ``dgorl/TEAM/ROBOT/alive``.
+The channels are ``bundles``, ``digest`` and ``requests`` for gossip, ``estimate`` and ``details`` for monitors, and
+``rounds`` for distributed optimization.
 Anyone on the network can publish under any key, so only a message's signature proves its sender.
 """
 
