@@ -338,6 +338,11 @@ class TeamCalibration:
     ranges. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from the robot's
     center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values.
 
+    The other values are relative to the configuration and the declared odometry type, so ``range_bias`` is zero when
+    ``ranging.offset`` is right. While a pair measures ranges, the tracker ignores its RSSI, so the path-loss model may
+    stay near its prior. At a constant speed, ``curvature`` cannot be separated from ``yaw_rate_bias``. Without ground
+    truth, ranges determine only the sum of ``lag`` and ``range_delay``.
+
     ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``odometry`` names each
     robot's declared odometry type. Without one, or if the noise is larger than that type's, it is ``generic``, ``poor``
     or ``very_poor``.

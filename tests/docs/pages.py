@@ -1,4 +1,15 @@
-"""Extract the runnable blocks from a documentation page. CONTRIBUTING.md describes the markup."""
+"""Extract the runnable blocks from a documentation page.
+
+Every page runs in a fresh folder with the logs ``my_log``, ``logs/lab`` and ``logs/field``, the bag ``recording.mcap``,
+a ``team.yaml``, and copies of ``examples/`` and ``configs/``.
+
+- A ``python`` block is executed. All blocks of a page share one namespace.
+- A line that starts with ``dgorl`` in an ``sh`` block must exit with code 0. Pipelines and other commands are not run.
+- A block with ``title="lab.yaml"`` after its language is written to that file.
+- ``<!-- output -->`` above a block compares it with the previous block's output, as ``missing_lines`` describes.
+- ``<!-- fails -->`` above a block expects exit code 1.
+- ``<!-- not run: reason -->`` above a block skips it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
 // Combines the tests of the links into the evidence that a member is faulty.
+//
+// A kidnapping makes a robot's innovations jump, and wrong odometry makes them drift. The fault test compares
+// how well a fault, an obstacle and line of sight explain each link. It blames the robot whose links give the
+// most evidence, or both if two robots measure only each other.
 #pragma once
 
 #include <vector>

@@ -1,5 +1,10 @@
 // Converts odometry to motion increments with noise. This is the paper's motion model f, adapted to real
 // wheel odometry.
+//
+// Odometry is integrated as piecewise constant twists. Unless a step states its own covariance, its variances
+// grow with its duration t, its length l and its turn a:
+//
+// Q = diag(q_p^2 t + q_f^2 l, q_p^2 t + q_l^2 l, q_t^2 t + q_r^2 |a| + q_m^2 l)
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,10 @@
 // Corrects a mixture with a measurement. Every meaning that the measurement may have is a branch.
+//
+// An error e across a link of length d lengthens its range by e^2 / 2d. Successive ranges share that error,
+// so a correction counts its variance up to 20 times. Otherwise the ranges in a column would average it out,
+// and seem to show the bearing.
+//
+// Innovations have Student's distribution, so a large one has less influence.
 #pragma once
 
 #include "dgorl/tracking/observation.hpp"

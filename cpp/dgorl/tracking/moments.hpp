@@ -1,4 +1,7 @@
 // The mean and covariance of a mixture, which the tracker publishes.
+//
+// Hypotheses whose poses agree within three standard deviations form a mode. The model is not exact, so
+// unlikely modes get more weight than it gives them.
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"

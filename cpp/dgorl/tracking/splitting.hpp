@@ -1,4 +1,7 @@
 // The branches that no measurement causes: narrower Gaussians.
+//
+// A Gaussian is split once the linearization error exceeds 5 cm, because the ranges then leave a flip
+// ambiguity that one Gaussian cannot represent.
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"

@@ -1,5 +1,9 @@
 // The branches that change the state of a robot's wheels, which roll, are stalled, or have lost track.
 // The wheels of the first kMaxOddRobots members have a state, and robots come before beacons.
+//
+// Once per second, the tracker branches into new accidents and into the end of likely ones. All factor graphs
+// correct the odometry by the accidents of the best hypothesis, and the fault test blames nobody for what a
+// likely accident explains.
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"

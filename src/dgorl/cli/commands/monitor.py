@@ -1,5 +1,7 @@
 """Watch a live team's estimates, clocks, message losses and traffic. The monitor sends nothing.
 
+The clock offsets include the delay of messages, above all in the first seconds.
+
 Examples:
   dgorl monitor --team team.yaml
   dgorl monitor --team team.yaml --robot r1 --viewer
@@ -56,7 +58,10 @@ class Options:
     name: Annotated[str, arg(metavar="NAME")] = "monitor"
     """Name that replaces {robot} in the TLS paths of the team file."""
     json: bool = False
-    """Print one JSON object instead of each table."""
+    """Print one JSON object instead of each table. It adds `reason_code`, `velocity`, `stalled`, `links`, `world_pose`,
+    `wrong_fixes` and `silent_radios`, for which a custom transport needs the method `is_watched`. `stale_team_file` is
+    true if all running agents share a team file that differs from the monitor's. `without_heading` lists the tags and
+    beacons."""
 
 
 def main(options: Options) -> None:

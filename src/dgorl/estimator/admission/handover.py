@@ -4,6 +4,10 @@ The graph ignores slow errors and most of the calibration. It therefore only giv
 which the tracker filters to the present with its own model. If some members were tracked before, their track goes back
 to that time too, and the newcomers join each of its hypotheses. No measurement of that track then counts twice.
 Only the best solution is handed over, because a replay does not choose reliably among several.
+
+The replay covers up to 30 s. The merge is refused if the replay and the graph then disagree about a peer's position by
+more than 25 % of its distance. That happens where the measurements fit a whole arc of positions, as in a column that
+has only driven straight.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""Runs the challenges that are due at a checkpoint (see ``expansion.challenge``), and reports their results."""
+"""Runs the challenges that are due at a checkpoint (see ``expansion.challenge``), and reports their results.
+
+A robot on trial is challenged after 5, 15 and 35 s, and is then proven. A challenge cannot displace proven robots as
+long as their component has two. A suspicion, an accident or the reason code ``model_mismatch`` is a doubt, which brings
+a challenge at once. After 30 s of mismatch, the result of the search replaces the solution in any case. Beacons take no
+part in a challenge, and RSSI alone cannot decide one in 30 s.
+"""
 
 from __future__ import annotations
 

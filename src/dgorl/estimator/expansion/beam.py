@@ -1,6 +1,10 @@
 """The beam search that updates, every 5 s, the hypotheses about robots whose relative poses are not known yet.
 
 It propagates the previous hypotheses, searches for new ones, and computes the probabilities of all of them.
+
+Each guess has its own sensor calibration, so that a wrong arrangement cannot win by absorbing a sensor's error. If all
+paths are straight, the mirror image of the best optimum fits equally well. It goes to the full graph directly, because
+the coarse one can miss it among blocked links.
 """
 
 from __future__ import annotations

@@ -23,6 +23,8 @@ initial guess, which need not be the global optimum. Finding good initial guesse
 
 This module does not handle limits on distances and speeds. ``lagrangian`` enforces them by calling ``solve``
 repeatedly, with an additional one-sided range factor for each nearly active constraint.
+
+The Hessian is block tridiagonal, so a step of the core costs O(K n³) for K keyframes of n robots.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""The calibration parameters of RSSI: the path-loss model of the site, and the offsets of the devices."""
+"""The calibration parameters of RSSI: the path-loss model of the site, and the offsets of the devices.
+
+Fast fading is new in every measurement. Shadowing is a Gauss–Markov process in the distance that the two robots travel.
+Their standard deviations start at 3 dB and 5 dB, and the tracker estimates them. A factor graph inflates the variance
+of correlated values instead.
+"""
 
 from __future__ import annotations
 

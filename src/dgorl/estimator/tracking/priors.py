@@ -3,6 +3,13 @@
 The tracker's parameters are those of the factor graph, with two differences. The offset of a pair is the sum of one
 offset for each robot. And the part that all robots have in common is a parameter too, the parent of each robot's own.
 The parent of an odometry parameter has unit variance, so that each class can give it another weight.
+
+Range offsets have Student's distribution with three degrees of freedom, because uncalibrated radios can be off by a
+meter.
+
+A parameter whose value is supplied gets a narrower prior. If all noise is stated and all calibration values are
+supplied, the tracker strongly favors a hypothesis without calibration errors. For RSSI, these values are the path-loss
+model. For ranges or bearings, they are their ``offset``, ``motion.linear_scale`` and ``motion.angular_scale``.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 Files may be consecutive parts of one recording, or simultaneous recordings made on different robots. A topic that
 occurs in simultaneous recordings is either the same stream recorded twice or a different stream with the same name,
 such as each robot's ``/odom``. The messages show which. Different streams get the robot's name as a namespace.
+
+Each message of a stream that was recorded twice is used once.
 """
 
 from __future__ import annotations

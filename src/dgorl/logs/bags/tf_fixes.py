@@ -1,4 +1,9 @@
-"""Reads fixes from TF, where many SLAM systems publish nothing but ``map`` → ``odom``."""
+"""Reads fixes from TF, where many SLAM systems publish nothing but ``map`` → ``odom``.
+
+Each ``map`` → ``odom`` is combined with the next ``odom`` → ``base_link`` on the same topic, which gives the timestamp.
+A transform that is dated ahead thus does no harm, and the fixes end when the localizer stops. A direct ``map`` →
+``base_link`` works too. The map's ``frame`` may also be a static parent of ``map``.
+"""
 
 from __future__ import annotations
 
