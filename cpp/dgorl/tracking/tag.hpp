@@ -1,8 +1,8 @@
 // The tracker of a tag, which is a radio without odometry. It is a mixture of its own in the frame of the
 // members, with their link model. It reads the members' poses and never corrects them.
 //
-// Its velocity is a Gauss-Markov process whose standard deviation is half of its top speed. New hypotheses
-// come from the circle of the shortest range, and from the mirror image of the best hypothesis.
+// A tag's velocity is a Gauss-Markov process whose standard deviation is half of its top speed. New
+// hypotheses come from the circle of the shortest range, and from the mirror image of the best hypothesis.
 #pragma once
 
 #include <array>

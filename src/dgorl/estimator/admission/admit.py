@@ -1,6 +1,6 @@
 """Admits proposed poses to a track. It widens their covariance, tests them, and logs the reason for a refusal.
 
-Poses from the search, fixes, a saved state and every other source take this way. Their covariance is widened by what
+Poses from the search, fixes, a saved state and every other source go through it. Their covariance is widened by what
 their source has ignored. Refusals are logged at the level ``DEBUG``.
 """
 
