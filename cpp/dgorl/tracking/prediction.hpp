@@ -1,9 +1,5 @@
 // Moves the poses of a mixture by odometry.
 //
-// Ranges do not observe the position, rotation or scale of the whole team, but a plain extended Kalman filter
-// would invent information on them. Every 0.5 s, the tracker therefore removes the team's rigid motion from
-// the position covariance. A similar correction keeps the scale from drifting.
-//
 // Odometry noise looks like relative motion, which would make a rigid formation seem observable. Robots whose
 // velocities differ only by noise therefore move as one rigid body in the Jacobians.
 #pragma once
