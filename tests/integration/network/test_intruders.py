@@ -109,7 +109,7 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
         assert 1000 < sum(rejected.values()) < sent, "the sender's connection dropped the remaining messages"
         assert rejected["too fast"] > 0.9 * sum(rejected.values())
         assert len(reports[robot]) > expected_updates / 2
-        # A flood adds 3 to 5.5 MB, whether it lasts 5 s or 40 s. The payloads of this one have 8 MB.
+        # A flood adds up to 5.3 MB, whether it lasts 5 s or 40 s. The payloads of this one have 8 MB.
         assert peak_memory_mb(fleet, robot) < peak_memory_mb(quiet, robot) + 7.0
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
