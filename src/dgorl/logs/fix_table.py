@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from math import sqrt
 from typing import Any
 
 import numpy as np
@@ -16,9 +17,10 @@ from dgorl.logs.pose_tables import quaternion_yaw
 from dgorl.logs.sensor_tables import sigma_unit
 from dgorl.logs.table import Table
 from dgorl.logs.text import Row
-from dgorl.measurements import FIX_SIGMA, Fix
+from dgorl.measurements import FIX_SIGMA, Fix, check_covariance
 from dgorl.sensing.fixes import (
     LARGEST_HEADING,
+    LEAST_VARIANCE,
     NO_SOLUTION,
     TOO_FAR,
     FarFixError,
@@ -33,6 +35,8 @@ from dgorl.sensing.fixes import (
     variances_of,
 )
 
+_DEFAULT_SIGMA = "its fixes get the default σ; a column `sigma` replaces that"
+
 
 def lacks_origin(table: Table, configuration: Configuration) -> bool:
     """Return whether a table has only latitudes and longitudes, and the settings give no ``origin`` for them."""
@@ -43,6 +47,9 @@ def read_fixes(table: Table, configuration: Configuration, report: ReadReport) -
     """Yield the fixes of a table. Rows without a measurement are counted, and impossible ones raise LogError."""
     far: list[tuple[Row, FarFixError]] = []
     count = 0
+    if "status" in table:
+        table = table.without(table.numbers["status"] < 0, NO_SOLUTION, report)
+    table = _without_odometry_frames(table, report)
     for row, fix, is_gnss in _read_rows(table, configuration, report):
         count += is_gnss
         try:
@@ -59,9 +66,6 @@ def read_fixes(table: Table, configuration: Configuration, report: ReadReport) -
 
 def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -> Iterator[tuple[Row, Fix, bool]]:
     """Yield each usable row, its fix, and whether that is still in degrees."""
-    if "status" in table:
-        table = table.without(table.numbers["status"] < 0, NO_SOLUTION, report)
-    table = _without_odometry_frames(table, report)
     columns = (
         _cells(table, "robot", "t"),
         _cells(table, "x", "y"),
@@ -74,6 +78,7 @@ def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -
     )
     is_identity = _find_identities(table)
     by_operator = _find_operator_poses(table)
+    with_covariance = _find_robots_with_covariance(table, by_operator)
     for index, cells in enumerate(zip(*columns, strict=True)):
         head, meters, degrees, theta, sigmas, entries, exported, offset = cells
         row = table.row(index)
@@ -89,13 +94,20 @@ def _read_rows(table: Table, configuration: Configuration, report: ReadReport) -
             heading_sigma = None
         covariance = _covariance(entries, with_heading=theta is not None)
         variances: Sequence[float] = variances_of(covariance)
-        if exported is not None and covariance is None and sigma is None:
+        if covariance is not None or sigma is not None:
+            exported = None
+        if exported is not None and not by_operator[index] and head[0] not in with_covariance:
+            report.note(f"{row.path.name}: the covariance of {head[0]} is never set, so {_DEFAULT_SIGMA}.")
+            heading_sigma = heading_sigma or _heading_sigma_in(exported, theta)
+            exported = None
+        if exported is not None:
             if heading_sigma is not None:
                 exported = (*exported[:2], 0.0, exported[3], 0.0, heading_sigma**2)
                 heading_sigma = None
             covariance = _covariance(exported, with_heading=theta is not None)
             variances = round_variances(variances_of(covariance))
-        if reason := invalid_fix(position, (sigma, heading_sigma, *variances), is_gnss=is_gnss):
+        reason = invalid_fix(position, (sigma, heading_sigma, *variances), is_gnss=is_gnss)
+        if reason := reason or _invalid_covariance(covariance if exported else None):
             if by_operator[index]:
                 raise row.error(f"an operator's pose cannot be a {reason}; correct or remove this row")
             report.leave_out(reason, row.path, row.line)
@@ -130,6 +142,31 @@ def _exported_covariances(table: Table) -> Iterator[tuple[Any, ...] | None]:
             yield xx, xy, 0.0, yy, 0.0, None
         else:
             yield None
+
+
+def _find_robots_with_covariance(table: Table, by_operator: Sequence[bool]) -> set[str]:
+    """Return the robots whose exported fixes ever state a variance of the position. A zero then marks a bad fix."""
+    rows = zip(_cells(table, "robot"), _exported_covariances(table), by_operator, strict=True)
+    stated = ((robot, entries) for (robot,), entries, is_set in rows if entries is not None and not is_set)
+    return {robot for robot, entries in stated if max(entries[0], entries[3]) >= LEAST_VARIANCE}
+
+
+def _heading_sigma_in(exported: Sequence[float | None], theta: float | None) -> float | None:
+    variance = exported[-1] or 0.0
+    return sqrt(variance) if theta is not None and variance >= LEAST_VARIANCE else None
+
+
+def _invalid_covariance(covariance: tuple[float, ...] | None) -> str | None:
+    """Return why an upper triangle with three or six entries is no covariance, if it is none."""
+    try:
+        match covariance:
+            case (xx, xy, yy):
+                check_covariance((xx, xy, 0.0, yy, 0.0, 1.0))
+            case (xx, xy, xt, yy, yt, tt):
+                check_covariance((xx, xy, xt, yy, yt, tt))
+    except MeasurementError:
+        return "fix whose covariance is too large or not positive definite"
+    return None
 
 
 def _find_identities(table: Table) -> list[bool]:

@@ -273,3 +273,30 @@ def test_only_a_correction_of_the_robots_clock_shifts_an_operators_pose(sensors:
     rule = {"robot": "r1", "sensors": sensors, "time_offset": -0.5}
     pose = Fix("r1", 2.0, 1.0, 2.0, 0.0, by_operator=True)
     assert Corrector(Configuration(corrections=[rule])).apply(pose) == replace(pose, stamp=stamp)
+
+
+def read_exported(folder: Path, *covariances: str) -> Log:
+    """Read poses whose covariances are given as xx, xy, yy and tt."""
+    header = "t,robot,x,y,yaw," + ",".join(f"pose.covariance{k}" for k in (0, 1, 7, 35))
+    return read_table(folder, header + "\n" + "".join(f"{k},r1,{k},2,0.5,{c}\n" for k, c in enumerate(covariances)))
+
+
+@pytest.mark.parametrize("bad", ["0.04,0.02,0.01,0.01", "0.04,0.02,0.01,0", "1,-3,1,1"])
+def test_a_singular_exported_covariance_costs_only_its_row(tmp_path: Path, bad: str) -> None:
+    log = read_exported(tmp_path, "1,0,1,1", bad, "1,0,1,1")
+    assert [fix.x for fix in fixes_in(log)] == [0, 2]
+    assert "not positive definite (fixes.csv:3)" in str(log.skipped)
+
+
+@pytest.mark.parametrize(("unset", "heading_sigma"), [("0,0,0,0", None), ("-1,0,0,0", None), ("0,0,0,0.25", 0.5)])
+def test_a_covariance_that_is_never_set_gives_the_default(tmp_path: Path, unset: str, heading_sigma: float) -> None:
+    log = read_exported(tmp_path, unset, unset)
+    assert fixes_in(log) == [Fix("r1", k, k, 2, 0.5, heading_sigma=heading_sigma) for k in range(2)]
+    assert "default σ" in str(log.notes)
+
+
+def test_a_nul_matters_only_in_a_column_that_is_used(tmp_path: Path) -> None:
+    (fix,) = fixes_in(read_table(tmp_path / "unused", "t,robot,x,y,re\0mark\n1,r1,3,2,a\0b\n"))
+    assert (fix.x, fix.y) == (3, 2)
+    with pytest.raises(LogError, match=r"fixes\.csv:2: `x`"):
+        read_table(tmp_path / "used", "t,robot,x,y\n1,r1,3\x001,2\n")
