@@ -24,9 +24,11 @@ from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.journal import journal_as_log
 from dgorl.logs.time_span import crop, find_span
 from dgorl.protocol.bundles.bundle import Ranges
+from dgorl.protocol.journal.companions import MARK, WAL, companion_size, find_companion
+from dgorl.protocol.journal.failures import is_environmental
 from dgorl.protocol.journal.journal import LIMIT
-from dgorl.protocol.journal.read import Contents, contents
-from dgorl.protocol.journal.schema import connect, hexadecimal, is_journal
+from dgorl.protocol.journal.read import COPY_ADVICE, Contents, connect_read_only, contents
+from dgorl.protocol.journal.schema import hexadecimal, is_journal
 
 AREA = "journal"
 MIN_FREE_BYTES = 2 * LIMIT
@@ -48,18 +50,19 @@ def check_journal(
         yield problem(AREA, f"{path}: not a journal", "give the file that the agent's --journal option names")
         return
     try:
-        with closing(connect(path, "ro")) as database:
+        with closing(connect_read_only(path)) as database:
             said = [str(row[0]) for row in database.execute("PRAGMA quick_check(3)")]
         if said != ["ok"]:
             raise sqlite3.DatabaseError("; ".join(" ".join(line.split()) for line in said))
         found = contents(path)
     except (sqlite3.Error, LogError) as error:
-        what = f"{path}: damaged: {str(error).removeprefix(f'{path}: ')}"
-        yield problem(AREA, what, "the agent will move it aside at its next start, and begin a new journal")
+        yield _unreadable(path, error)
         return
-    size = sum(_size(path.with_name(path.name + suffix)) for suffix in ("", "-wal"))
+    size = sum(companion_size(path, suffix) for suffix in ("", WAL))
     used = "in use by an agent" if _locked(path) else "no agent has it open"
     yield ok(AREA, f"{path}: journal of {found.robot} in team {found.team}, {size / 2**20:.1f} MiB, {used}")
+    if found.missing_end:
+        yield problem(AREA, f"{path}: {found.missing_end}", COPY_ADVICE)
     yield from _updates(found)
     yield from _bundles(found)
     runs = [story for story in found.runs if story.ticks]
@@ -77,18 +80,28 @@ def check_journal(
         yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
         yield from check_incidents(log, settings, with_stalls=not report.mistakes)
         yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
-    if not path.with_name(path.name + "-mark").is_file():
+    if not find_companion(path, MARK).is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")
-    free = shutil.disk_usage(path.parent).free
+    free = shutil.disk_usage(path).free
     if free < MIN_FREE_BYTES:
         advice = "free some space, because the agent cannot send data that it cannot store"
         yield problem(AREA, f"{free / 2**20:.0f} MiB are left on its disk", advice)
 
 
+def _unreadable(path: Path, error: sqlite3.Error | LogError) -> Finding:
+    cause = str(error).removeprefix(f"{path}: ")
+    if is_environmental(error.__cause__ or error):
+        return problem(AREA, f"{path}: {cause}", "check the free space and the permissions of its folder")
+    advice = "the agent will move it aside at its next start, and begin a new journal"
+    return problem(AREA, f"{path}: damaged: {cause}", advice)
+
+
 def _updates(found: Contents) -> Iterator[Finding]:
     runs = len(found.runs)
     ticks = [tick.now for story in found.runs for tick in story.ticks]
+    if not ticks and found.missing_end:
+        return
     if not ticks:
         what = f"its agent was started {counted(runs, 'time')} and never produced an estimate"
         yield problem(AREA, what, "the agent's log gives the reason; the journal holds nothing to replay")
@@ -97,6 +110,10 @@ def _updates(found: Contents) -> Iterator[Finding]:
     yield ok(AREA, f"{counted(len(ticks), 'estimate')} in {counted(runs, 'run')}, {span}")
     if found.dropped:
         yield ok(AREA, f"{found.dropped} older entries were dropped to save disk space")
+    if thinned := [tick.now for story in found.runs for tick in story.ticks if tick.is_thinned]:
+        when = f"in {counted(len(thinned), 'update')}, first at {thinned[0]:.1f} s{date_suffix(thinned[0])}"
+        what = f"its agent was overloaded {when}, so its estimates may have been late"
+        yield warning(AREA, what, "give it more CPU time; its log names the settings that help")
     back = [a for a, b in pairwise(ticks) if b < a]
     if back:
         what = f"its clock went back {counted(len(back), 'time')}, first at {back[0]:.1f} s{date_suffix(back[0])}"
@@ -120,7 +137,7 @@ def _bundles(found: Contents) -> Iterator[Finding]:
 def _locked(path: Path) -> bool:
     """Return whether a running agent is writing the journal, in which case it holds a lock on the file PATH-mark."""
     try:
-        mark = os.open(path.with_name(path.name + "-mark"), os.O_RDONLY | os.O_CLOEXEC)
+        mark = os.open(find_companion(path, MARK), os.O_RDONLY | os.O_CLOEXEC)
     except OSError:
         return False
     try:
@@ -130,7 +147,3 @@ def _locked(path: Path) -> bool:
     finally:
         os.close(mark)
     return False
-
-
-def _size(path: Path) -> int:
-    return path.stat().st_size if path.exists() else 0

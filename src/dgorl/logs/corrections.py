@@ -8,8 +8,8 @@ from typing import Any
 
 from dgorl.configuration import Configuration, merge
 from dgorl.logs.journal import RunStart, run_configuration
-from dgorl.logs.log import LiveStep, Log, in_order
-from dgorl.measurements import RelativePose
+from dgorl.logs.log import LiveStep, Log, find_unreplayed, in_order
+from dgorl.measurements import RelativePose, Scalar
 from dgorl.sensing.corrections import Corrector, split_corrections, with_corrections, without_applied
 
 
@@ -23,6 +23,9 @@ def apply_corrections(log: Log, configuration: Configuration) -> tuple[Log, Conf
         live = replace(log.live, steps=tuple(_correct_steps(log, configuration)))
         admitted = (m for step in live.steps for part in step.admitted for m in part.measurements)
         measurements = dict.fromkeys(m for m in admitted if not (isinstance(m, RelativePose) and m.prior))
+        # Only measurements between robots are thinned, and agents record those without corrections.
+        unreplayed = [m for m in find_unreplayed(log) if isinstance(m, Scalar)]
+        measurements |= dict.fromkeys(Corrector(configuration).apply_all(unreplayed))
     corrected = replace(log, measurements=in_order(measurements), live=live, configuration=_stripped(log.configuration))
     return corrected, with_corrections(configuration, ())
 

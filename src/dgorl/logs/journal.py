@@ -8,18 +8,18 @@ stored complete configurations, so a value that equals that release's default co
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from dgorl.configuration import Configuration, find_removals, merge, supplied_settings, tags_in
 from dgorl.errors import LogError
 from dgorl.estimator.saved.state import SavedState
-from dgorl.io.text import as_dict
+from dgorl.io.text import as_dict, counted
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start
-from dgorl.protocol.bundles.bundle import Bundle
-from dgorl.protocol.journal.read import Contents, RecordedRun, contents
+from dgorl.protocol.bundles.bundle import Bundle, Name
+from dgorl.protocol.journal.read import COPY_ADVICE, Contents, RecordedRun, contents
 from dgorl.protocol.releases import Settings, difference
 from dgorl.sensing.corrections import split_corrections
 
@@ -47,14 +47,17 @@ def journal_as_log(path: Path, journal: Contents) -> Log:
     """Return the contents of the journal at ``path`` as a log, as :func:`read_journal` does."""
     runs = [story for story in journal.runs if story.ticks]
     if not runs:
+        if doubt := _doubt_completeness(journal):
+            raise LogError(path, None, f"no update can be read; {doubt}")
         raise LogError(path, None, "an empty journal: the agent stopped before its first update")
     last = runs[-1].run
     bundles = {bundle.name: bundle for run in runs for update in run.ticks for bundle in update.bundles}
+    whole = [journal.bundles[name] for name in bundles]
     tags = tags_in(last.settings)
     return Log(
         path=path,
         robots=tuple(sorted(({bundle.robot for bundle in bundles.values()} | {journal.robot}) - {WORLD, *tags})),
-        measurements=in_order(m for bundle in bundles.values() for m in bundle.measurements),
+        measurements=in_order(m for bundle in whole for m in bundle.measurements),
         starts={s.robot: Start(s.stamp, (s.x, s.y, s.theta)) for s in last.starts if s.reference == WORLD},
         configuration=_remaining_settings(last.settings, path),
         skipped={"entries dropped by rotation": journal.dropped} if journal.dropped else {},
@@ -62,8 +65,31 @@ def journal_as_log(path: Path, journal: Contents) -> Log:
             WORLD if journal.robot in tags else journal.robot,
             tuple(step for run in runs for step in _steps(journal.robot, run)),
         ),
+        notes=tuple(f"{path.name}: {remark}." for remark in _describe_omissions(journal, bundles)),
         faults=journal.faults,
     )
+
+
+def _doubt_completeness(journal: Contents) -> str:
+    """Return why the journal lacks its end or may lack it, with the remedy. The text is empty for a whole one."""
+    if journal.missing_end:
+        return f"{journal.missing_end}; {COPY_ADVICE}"
+    if not journal.has_mark:
+        return f"without a readable -mark file, it is unknown whether the journal has its end; {COPY_ADVICE}"
+    return ""
+
+
+def _describe_omissions(journal: Contents, used: Mapping[Name, Bundle]) -> Iterator[str]:
+    """Yield what the log or its replay lacks. ``used`` holds the bundles as the estimator received them."""
+    if doubt := _doubt_completeness(journal):
+        yield doubt
+    if not any(update.is_thinned for run in journal.runs for update in run.ticks):
+        return
+    if thinned := sum(len(journal.bundles[name].readings) - len(each.readings) for name, each in used.items()):
+        what = f"the agent was overloaded and left out {counted(thinned, 'measurement')}, and so does a replay"
+        yield f"{what}; `dgorl convert` writes them all"
+    if unused := sum(len(each.measurements) for name, each in journal.bundles.items() if name not in used):
+        yield f"the log lacks {counted(unused, 'measurement')} that no update of the overloaded agent reached"
 
 
 def _remaining_settings(settings: Settings, path: Path) -> Settings:

@@ -166,6 +166,14 @@ def attribute_to_robot(measurement: Scalar, beacons: Collection[str]) -> Scalar:
     return kind_of(measurement).measured(others[0], author, *kind_of(measurement).values(measurement)[2:])
 
 
+def find_unreplayed(log: Log) -> list[Measurement]:
+    """Return the measurements of a live robot's log that none of its updates has, as after an overload."""
+    if log.live is None:
+        return []
+    accepted = {m for step in log.live.steps for part in step.admitted for m in part.measurements}
+    return [m for m in log.measurements if m not in accepted]
+
+
 def kinds_in(log: Log) -> list[str]:
     """Return the names of the kinds of measurements in a log, out of ``rssi``, ``range`` and ``bearing``."""
     found = set(map(type, log.measurements))

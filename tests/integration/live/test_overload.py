@@ -16,7 +16,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from dgorl import Status, Team
+from dgorl import Range, Status, Team
+from dgorl.diagnostics.journal import check_journal
 from dgorl.estimator import checkpoint_cache
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.maneuvers import planner
@@ -28,6 +29,8 @@ from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.logs import formats
+from dgorl.logs.convert.mcap import write_mcap
+from dgorl.logs.corrections import apply_corrections
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
@@ -307,3 +310,21 @@ def test_settings_that_are_in_use_are_not_suggested(tmp_path: Path) -> None:
     assert suggest_relief(team, predict_rate=50.0) == ["a lower --predict-rate", "neighbourhood: 6"]
     small = replace(team, configuration=replace(team.configuration, neighbourhood=5))
     assert suggest_relief(small, predict_rate=0.0) == []
+
+
+def test_the_log_of_an_overloaded_agent_has_all_ranges(bench: Bench) -> None:
+    agent = bench.agents["r1"]
+    agent._overload.note_update(0, is_behind=True)
+    stamps = {3.01 + k / 20 for k in range(8)}
+    for stamp in sorted(stamps):
+        bench.feed("r1", type="range", stamp=stamp, peer="r2", range=3.0 + stamp / 100)
+    bench.run(1.0)
+    log = formats.read(agent.journal.path)
+    assert "overloaded" in log.notes[0]
+    assert any("was overloaded" in finding.what for finding in check_journal(log.path))
+    write_mcap(log, bench.folder / "log.mcap")
+    corrected, _ = apply_corrections(log, log.settings({"corrections": [{"sensors": ["range"], "ignore": ["r3"]}]}))
+    for each in (log, corrected, formats.read(bench.folder / "log.mcap")):
+        replayed = (m for step in each.live.steps for part in step.admitted for m in part.measurements)
+        assert stamps <= {m.stamp for m in each.measurements if isinstance(m, Range)}
+        assert len(stamps & {m.stamp for m in replayed if isinstance(m, Range)}) == 1

@@ -30,6 +30,7 @@ from dgorl.live.telemetry.report import Report, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
+from dgorl.protocol.journal.companions import MARK, find_companion
 from dgorl.protocol.journal.file import make_folder, set_aside
 from dgorl.protocol.journal.journal import LIMIT, Journal, Synchronous
 from dgorl.protocol.journal.schema import JournalError
@@ -225,7 +226,7 @@ class _Process:
             "set the clock before the agent starts",
             extra={"fields": {"by_s": round(journal.last - now, 1), "aside": str(aside)}},
         )
-        journal.path.with_name(journal.path.name + "-mark").unlink(missing_ok=True)
+        find_companion(journal.path, MARK).unlink(missing_ok=True)
         new = _open_journal(self.setup)
         try:
             inherit(new, journal, now, self.setup.team.configuration.history)

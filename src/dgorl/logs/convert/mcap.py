@@ -23,7 +23,7 @@ from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds
 from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
-from dgorl.logs.log import Log, Part
+from dgorl.logs.log import Log, Part, find_unreplayed
 from dgorl.measurements import ClockReading, Fix, known_at
 from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8
 from dgorl.sensing.kinds import is_operator_pose, is_position, robots_of
@@ -123,7 +123,8 @@ def _check_times(log: Log) -> None:
 
 def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> Iterator[TimedMessage]:
     """Yield all ROS messages of the MCAP file in time order, beginning with the description of the log."""
-    merged = merge(_measurements(log, make), *views(log, make, estimates), key=lambda message: message.at)
+    streams = _measurements(log, make), _unreplayed(log, make), *views(log, make, estimates)
+    merged = merge(*streams, key=lambda message: message.at)
     first = next(merged, None)
     starts = {robot: (start.stamp, start.pose) for robot, start in log.starts.items()}
     live = log.live.robot if log.live else None
@@ -160,6 +161,14 @@ def _measurements(log: Log, make: MessageFactory) -> Iterator[TimedMessage]:
         yield TimedMessage(
             at, TICKS, make(TICK, make.header(at), number, step.now, *_clocks(step.admitted), _whole(began))
         )
+
+
+def _unreplayed(log: Log, make: MessageFactory) -> Iterator[TimedMessage]:
+    """Yield the measurements that an overloaded agent left out, as a last part that belongs to no update."""
+    encode = _Encoder(make, log.path)
+    part = sum(len(step.admitted) for step in log.live.steps) if log.live else 0
+    for measurement in find_unreplayed(log):
+        yield encode(measurement, nanoseconds(known_at(measurement)), part)
 
 
 def _clocks(parts: Iterable[Part]) -> tuple[list[str], Any]:

@@ -20,9 +20,10 @@ from typing import NamedTuple
 import msgspec
 from platformdirs import user_state_path
 
+from dgorl.protocol.journal.companions import MARK, PENDING, WAL, find_companion
 from dgorl.protocol.journal.entries import Entries, RestoredState
-from dgorl.protocol.journal.failures import Failure, classify_failure
-from dgorl.protocol.journal.pending import SUFFIX, Base, PendingBundle, PendingFile, sync_folder
+from dgorl.protocol.journal.failures import is_environmental
+from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, sync_folder
 from dgorl.protocol.journal.schema import JournalError, connect, create, facts_of, has_journal_header, is_journal
 
 
@@ -60,11 +61,8 @@ def make_folder(journal: Path) -> None:
         raise JournalError(what) from error
 
 
-SUFFIXES = ("", "-wal", "-shm", "-journal")
+SUFFIXES = ("", WAL, "-shm", "-journal")
 """The suffixes of a database and of the files that SQLite keeps beside it."""
-
-NOT_DAMAGE = frozenset(Failure) - {Failure.IOERR}
-"""SQLite errors that are caused by the environment and do not indicate a damaged file."""
 
 
 class _DamagedError(Exception):
@@ -103,8 +101,8 @@ def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: b
         whole = _open_intact(path, keep)
     except JournalError as error:
         raise JournalError(f"{path}: {error}") from error
-    except DAMAGE as error:
-        if classify_failure(error) in NOT_DAMAGE:
+    except (OSError, *DAMAGE) as error:
+        if is_environmental(error):
             raise JournalError(f"{path}: cannot be opened: {error}") from error
         if not (marked or is_journal(path)):
             raise JournalError(f"{path}: not a journal; give another file name") from error
@@ -114,7 +112,8 @@ def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: b
             create(path, facts)
             whole = _open_intact(path, keep)
         except sqlite3.Error as error:
-            raise JournalError(f"{path}: cannot be created: {error}") from error
+            before = f"cannot be read, set aside as {aside.name}; a new one " if aside else ""
+            raise JournalError(f"{path}: {before}cannot be created: {error}") from error
         assert whole is not None
     return Opened(*whole, aside)
 
@@ -125,7 +124,7 @@ def _open_intact(path: Path, keep: float) -> tuple[sqlite3.Connection, RestoredS
     Raises one of DAMAGE if it is damaged, and JournalError if a newer version wrote it.
     """
     if not path.exists() or path.stat().st_size == 0:
-        if any(_beside(path, suffix).exists() for suffix in SUFFIXES[1:]):
+        if any(find_companion(path, suffix).exists() for suffix in SUFFIXES[1:]):
             raise _DamagedError  # SQLite would delete these leftovers when it opens the file.
         return None
     database = connect(path, "rw")
@@ -165,21 +164,17 @@ def set_aside(path: Path, label: str = "unreadable", number: int = 1) -> Path:
 
     The number is raised until the name is free. Raises JournalError if the files cannot be renamed.
     """
-    suffixes = (*SUFFIXES, SUFFIX)
-    while any(_beside(path, f".{label}-{number}{suffix}").exists() for suffix in suffixes):
+    suffixes = (*SUFFIXES, PENDING)
+    while any(find_companion(path, f".{label}-{number}{suffix}").exists() for suffix in suffixes):
         number += 1
-    target = _beside(path, f".{label}-{number}")
+    target = find_companion(path, f".{label}-{number}")
     try:
         for suffix in suffixes:
-            if _beside(path, suffix).exists():
-                _beside(path, suffix).rename(_beside(target, suffix))
+            if find_companion(path, suffix).exists():
+                find_companion(path, suffix).rename(find_companion(target, suffix))
     except OSError as error:
         raise JournalError(f"{path}: cannot be used or set aside: {error.strerror}; move it away") from error
     return target
-
-
-def _beside(path: Path, suffix: str) -> Path:
-    return path.with_name(path.name + suffix)
 
 
 MARK_BYTES = 128
@@ -214,7 +209,7 @@ class Mark:
 
         Raises JournalError if another agent uses the journal or the file cannot be written.
         """
-        self.path = journal.with_name(journal.name + "-mark")
+        self.path = find_companion(journal, MARK)
         try:
             self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         except OSError as error:
@@ -227,14 +222,7 @@ class Mark:
 
     def read(self) -> MarkState | None:
         """Return the robot's epoch and its next unused sequence number, or None if the file is new or damaged."""
-        text, _, check = os.pread(self._file, MARK_BYTES, 0).rstrip(b"\n ").rpartition(b" ")
-        try:
-            if not text or int(check, 16) != zlib.crc32(text):
-                return None
-            epoch, following, boot = text.decode("ascii").split(" ")
-            return MarkState(int(epoch, 16), int(following), boot.strip("-"))
-        except ValueError:
-            return None
+        return _decode_mark(os.pread(self._file, MARK_BYTES, 0))
 
     def write(self, state: MarkState, *, force: bool = False) -> None:
         """Store the robot's epoch and its next unused sequence number.
@@ -253,6 +241,26 @@ class Mark:
     def close(self) -> None:
         """Close the file and release its lock, so that another agent may use the journal."""
         os.close(self._file)
+
+
+def read_mark(journal: Path) -> MarkState | None:
+    """Read a journal's ``-mark`` file without locking it. Return None if it is missing or damaged."""
+    try:
+        with find_companion(journal, MARK).open("rb") as file:
+            return _decode_mark(file.read(MARK_BYTES))
+    except OSError:
+        return None
+
+
+def _decode_mark(data: bytes) -> MarkState | None:
+    text, _, check = data.rstrip(b"\n ").rpartition(b" ")
+    try:
+        if not text or int(check, 16) != zlib.crc32(text):
+            return None
+        epoch, following, boot = text.decode("ascii").split(" ")
+        return MarkState(int(epoch, 16), int(following), boot.strip("-"))
+    except ValueError:
+        return None
 
 
 def boot() -> str:

@@ -12,6 +12,7 @@ from random import SystemRandom
 from dgorl.estimator.saved.state import SavedState
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.keys import Roster
+from dgorl.protocol.journal.companions import find_companion
 from dgorl.protocol.journal.failures import Failure, classify_failure
 from dgorl.protocol.journal.file import make_folder
 from dgorl.protocol.journal.journal import Journal
@@ -85,7 +86,7 @@ class NoJournal(Journal):
 
 def has_free_space(journal: Path) -> bool:
     """Return whether the disk has enough space for a new journal."""
-    probe = journal.with_name(journal.name + "-probe")
+    probe = find_companion(journal, "-probe")
     try:
         make_folder(journal)
         probe.write_bytes(bytes(NEEDED_BYTES))

@@ -19,9 +19,8 @@ from pathlib import Path
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name
+from dgorl.protocol.journal.companions import PENDING, find_companion
 from dgorl.protocol.journal.entries import Entry
-
-SUFFIX = "-pending"
 
 PAGE_BYTES = 4096
 """The kernel writes a file in pages of this size, and writes a page again whenever a part of it has changed."""
@@ -62,7 +61,7 @@ class PendingFile:
     """The file beside a journal that buffers entries between the commits of its database."""
 
     def __init__(self, journal: Path) -> None:
-        self.path = journal.with_name(journal.name + SUFFIX)
+        self.path = find_companion(journal, PENDING)
         self._is_new = False  # Whether the folder's entry for the file may not be on the disk yet.
         self._synced_bytes = 0
 
@@ -87,10 +86,13 @@ class PendingFile:
             self._is_new = False
 
     def read(self) -> tuple[Base | None, list[Record]]:
-        """Return the database state that the file continues, or None without a file, and the intact records."""
+        """Return the database state that the file continues, or None without a file, and the intact records.
+
+        Raises OSError if the file exists but cannot be read.
+        """
         try:
             records = list(_decode(self.path.read_bytes()))
-        except OSError:
+        except FileNotFoundError:
             return None, []
         if not records or not isinstance(records[0], Base):
             return None, []

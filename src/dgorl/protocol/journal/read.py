@@ -5,19 +5,22 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Mapping
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import msgspec
 
 from dgorl.configuration import tags_in
 from dgorl.errors import LogError
+from dgorl.io.text import counted
 from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.bundle import Bundle, Name
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.bundles.wire import content, peek, unwrap_bundle
+from dgorl.protocol.journal.companions import MARK, PENDING, WAL, companion_size, find_companion
+from dgorl.protocol.journal.file import MarkState, read_mark
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile
 from dgorl.protocol.journal.schema import (
     LARGEST_BUNDLE,
@@ -32,6 +35,10 @@ from dgorl.protocol.journal.schema import (
 )
 from dgorl.sensing.faults import SensorFault
 
+COPY_ADVICE = (
+    f"copy the journal together with its {WAL}, {PENDING} and {MARK} files, preferably after stopping the agent"
+)
+
 
 @dataclass(frozen=True)
 class RecordedUpdate:
@@ -42,6 +49,7 @@ class RecordedUpdate:
 
     now: float
     bundles: tuple[Bundle, ...]
+    is_thinned: bool = False
 
 
 @dataclass(frozen=True)
@@ -58,7 +66,8 @@ class Contents:
 
     ``runs`` has one item per start of the agent. ``bundles`` holds all bundles, including those that the
     estimator never received. ``dropped`` is the number of old entries that were deleted to save space.
-    ``faults`` are those that the agent found in its own sensors.
+    ``faults`` are those that the agent found in its own sensors. ``missing_end`` explains that the files lack
+    the newest entries, and ``has_mark`` says whether that could be checked.
     """
 
     path: Path
@@ -68,17 +77,19 @@ class Contents:
     bundles: Mapping[Name, Bundle]
     dropped: int
     faults: tuple[SensorFault, ...] = ()
+    missing_end: str = ""
+    has_mark: bool = True
 
 
 def contents(path: str | Path) -> Contents:
     """Read a journal. Signatures are not verified again. Raises LogError if the journal cannot be read."""
     path = Path(path)
     try:
-        with closing(_connect(path)) as database:
+        with closing(connect_read_only(path)) as database:
             found = _contents(path, database)
     except JournalError as error:
         raise LogError(path, None, str(error)) from error
-    except (sqlite3.Error, KeyError, ValueError) as error:
+    except (sqlite3.Error, OSError, KeyError, ValueError) as error:
         raise LogError(path, None, f"cannot be read as a journal: {error}") from error
     named = {found.robot, *(name for recorded in found.runs for name in recorded.run.robots)}
     if strange := sorted(name for name in named if not valid_agent_name(name)):
@@ -86,21 +97,22 @@ def contents(path: str | Path) -> Contents:
     return found
 
 
-def _connect(path: Path) -> sqlite3.Connection:
+def connect_read_only(path: Path) -> sqlite3.Connection:
     """Open the database read-only, also in a folder where SQLite cannot create its companion files."""
     database = connect(path, "ro")
     try:
         database.execute("SELECT count(*) FROM facts").fetchone()
     except sqlite3.OperationalError:
         database.close()
-        if path.with_name(path.name + "-wal").exists():
+        if companion_size(path, WAL):
             raise
         return connect(path, "ro&immutable=1")
     return database
 
 
 def _contents(path: Path, database: sqlite3.Connection) -> Contents:
-    # The pending file is read first. If the agent commits in between, the database has all of its entries.
+    # The files are read in the reverse order of writing, so that a running agent causes no gap between them.
+    mark = read_mark(path)
     base, pending = PendingFile(path).read()
     facts = facts_of(database)
     team, robot = facts["team"], facts["robot"]
@@ -129,7 +141,8 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
         except (Rejected, msgspec.MsgspecError, IndexError) as error:
             raise LogError(path, None, f"entry {number} cannot be read: {error}") from error
     by_name = {bundle.name: bundle for bundle in bundles.values()}
-    for record in pending if runs and base == Base(int(facts["epoch"], 16), previous) else ():
+    end = Base(int(facts["epoch"], 16), previous)
+    for record in pending if runs and base == end else ():
         if not isinstance(record, PendingBundle):
             accepted = [by_name[name] for name in record.accepted if name in by_name]
             runs[-1][1].append(_update(record.now, accepted, thinner if record.is_thinned else None))
@@ -139,11 +152,34 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
         except Rejected as error:
             raise LogError(path, None, f"a pending entry cannot be read: {error}") from error
     recorded = tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs)
-    return Contents(path, team, robot, recorded, by_name, dropped, sensors_of(facts).faults)
+    found = Contents(path, team, robot, recorded, by_name, dropped, sensors_of(facts).faults, has_mark=mark is not None)
+    if evidence := _find_missing_end(found, end, mark, base):
+        return replace(found, missing_end=f"the journal lacks its end: {evidence}, and {_name_lost_files(path)}")
+    return found
+
+
+def _find_missing_end(found: Contents, end: Base, mark: MarkState | None, base: Base | None) -> str:
+    """Return how the mark, or the ``base`` of the pending file, shows that more was written than was ``found``."""
+    if base is not None and base.newest > end.newest:
+        return f"at least {base.newest - end.newest} entries are missing from the database"
+    if mark is None:
+        return ""
+    own = [name.sequence for name in found.bundles if (name.robot, name.epoch) == (found.robot, mark.epoch)]
+    if not own and found.dropped and mark.epoch == end.epoch:  # Rotation may have deleted them all.
+        return ""
+    lost = mark.next - max(own, default=-1) - 1
+    return f"its agent sent {counted(lost, 'more bundle')}" if lost > 0 else ""
+
+
+def _name_lost_files(path: Path) -> str:
+    absent = [find_companion(path, suffix).name for suffix in (WAL, PENDING) if not companion_size(path, suffix)]
+    if not absent:
+        return f"its {WAL} or {PENDING} file is truncated or was copied at another time"
+    return f"{' or '.join(absent)} is missing"
 
 
 def _update(now: float, accepted: Iterable[Bundle], thinner: Thinner | None) -> RecordedUpdate:
-    return RecordedUpdate(now, tuple(accepted if thinner is None else map(thinner.thin, accepted)))
+    return RecordedUpdate(now, tuple(accepted if thinner is None else map(thinner.thin, accepted)), thinner is not None)
 
 
 def _decode(data: bytes, roster: Roster) -> Bundle:
