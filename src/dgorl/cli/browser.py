@@ -63,7 +63,13 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
             }
             peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
             views[name] = RobotView(
-                peers, telemetry["s_ago"], facts, seen.bulletin.losses, anchors, seen.bulletin.world_pose
+                peers,
+                telemetry["s_ago"],
+                facts,
+                seen.bulletin.losses,
+                anchors,
+                seen.bulletin.world_pose,
+                seen.bulletin.lateness,
             )
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
     stalled = [

@@ -16,6 +16,7 @@ from rich.text import Text
 
 from dgorl.cli.table import LOCATED
 from dgorl.cli.terminal import plain_text
+from dgorl.live.telemetry.report import LATE_S, describe_lateness
 from dgorl.sensing.faults import SILENT, SILENT_ADVICE, wrong_fixes
 
 COLORS = {"tracked": "green", "position": "cyan", "unobservable": "yellow", "ambiguous": "magenta", "isolated": "red"}
@@ -103,6 +104,8 @@ def remarks(state: Mapping[str, Any], ego: str | None = None) -> list[str]:
             what.append("is on the network, but has sent nothing yet" if robot["present"] else "is not on the network")
         elif not robot["present"]:
             what.append(f"left the network; its last message came {robot['heard_s_ago']:.0f} s ago")
+        elif robot["says"] is not None and robot["heard_s_ago"] < STALE_S <= robot["says"]["s_ago"]:
+            what.append(f"sends messages, but its last estimate came {robot['says']['s_ago']:.0f} s ago")
         elif not _is_reporting(robot):
             what.append(f"is silent; its last message came {robot['heard_s_ago']:.0f} s ago")
         rejected = ", ".join(f"{count} × {reason}" for reason, count in robot["rejected_here"].items())
@@ -110,6 +113,9 @@ def remarks(state: Mapping[str, Any], ego: str | None = None) -> list[str]:
             what.append(f"messages rejected: {rejected}")
         what.extend(robot["lives_twice"])
         if robot["says"] is not None:
+            says = robot["says"]
+            if late := describe_lateness(says.get("lateness_s", 0.0), is_overloaded=says.get("overloaded", False)):
+                what.append(late)
             what.extend(_describe_calibration(name, value) for name, value in robot["says"].get("odd", {}).items())
             what += [STALLED] * (_is_reporting(robot) and robot["says"].get("stalled", False))
             links = robot["says"].get("links", {}) if _is_reporting(robot) else {}
@@ -158,7 +164,7 @@ def _rows(
     for peer, seen in says["peers"].items():
         x, y, theta = seen["pose"] or (None, None, None)
         has_heading = peer not in without_heading
-        stale = silent or (seen["age_s"] or 0.0) >= STALE_S
+        stale = silent or says.get("lateness_s", 0.0) > LATE_S or (seen["age_s"] or 0.0) >= STALE_S
         cells: list[RenderableType] = [
             plain_text(peer),
             plain_text(seen["status"], style="" if stale else COLORS.get(seen["status"], "")),

@@ -15,6 +15,7 @@ from dgorl.estimate import ReasonCode, Status
 from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
+from dgorl.live.telemetry.report import describe_lateness
 from dgorl.live.telemetry.snapshot import clocks_ahead
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
@@ -39,6 +40,8 @@ STALE_ODOMETRY_S = 5.0
 
 Forwarding between agents (gossip) is much faster.
 """
+SILENT_ESTIMATOR_S = 3.0
+"""An agent that sends other messages is reported once its next estimate is overdue by this many seconds."""
 LOSSY = 0.3
 """A link that loses more than this fraction of messages causes a warning."""
 CONNECT_TIMEOUT_S = 1.0
@@ -112,6 +115,7 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     for robot in there:
         yield from _message_problems(heard, robots[robot])
         yield from _own_reports(heard, robots[robot])
+        yield from _late_estimates(heard, robots[robot])
     if unlinked := [robot for robot in there if _is_unlinked(robots[robot])]:
         what = f"no measurement links {', '.join(unlinked)} to any peer"
         yield warning(
@@ -288,6 +292,23 @@ def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
         yield warning(
             AREA, what, "unless another finding explains that, check whether those robots can reach it directly"
         )
+
+
+def _late_estimates(heard: Heard, seen: Seen) -> Iterator[Finding]:
+    """Report an agent that is overloaded, or whose estimates are late or have stopped."""
+    configuration = heard.team.configuration
+    lateness = max((each.lateness for each in seen.recent_bulletins), default=0.0)
+    what = describe_lateness(lateness, is_overloaded=any(each.overloaded for each in seen.recent_bulletins))
+    if configuration.distribution != "gossip":
+        if what:
+            yield note("load", f"{seen.robot}: {what}, as is usual with distributed optimization")
+        return
+    silent_s = seen.last_seen - max(seen.bulletin_at, seen.first)
+    if not what and silent_s > configuration.period + SILENT_ESTIMATOR_S:
+        what = f"the agent may be overloaded, because it has sent messages but no estimate for {silent_s:.0f} s"
+    if what:
+        advice = "do not steer on late poses; give it more CPU time, or use the settings that its log names"
+        yield warning("load", f"{seen.robot}: {what}", advice)
 
 
 def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:

@@ -17,7 +17,9 @@ from types import SimpleNamespace
 import pytest
 
 from dgorl import Range, Status, Team
+from dgorl.cli.watch_table import remarks
 from dgorl.diagnostics.journal import check_journal
+from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.estimator import checkpoint_cache
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.maneuvers import planner
@@ -27,7 +29,10 @@ from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_relief
 from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
 from dgorl.live.agent.standby import Standby
+from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import Report, peers_of
+from dgorl.live.telemetry.snapshot import snapshot
+from dgorl.live.transport.transport import Received
 from dgorl.logs import formats
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.corrections import apply_corrections
@@ -328,3 +333,33 @@ def test_the_log_of_an_overloaded_agent_has_all_ranges(bench: Bench) -> None:
         replayed = (m for step in each.live.steps for part in step.admitted for m in part.measurements)
         assert stamps <= {m.stamp for m in each.measurements if isinstance(m, Range)}
         assert len(stamps & {m.stamp for m in replayed if isinstance(m, Range)}) == 1
+
+
+def test_the_line_the_monitor_and_the_doctor_show_one_slow_update(bench: Bench) -> None:
+    agent = bench.agents["r1"]
+    observer = Observer(agent.team.roster)
+    agent.transport.send = lambda channel, payload: observer.take([Received(channel, "r1", payload, 8.1)])
+    agent.transport.is_watched = lambda: True
+
+    @contextmanager
+    def computing() -> Iterator[None]:
+        yield
+        agent.exchange(8.1)
+
+    agent._estimator._computing = computing
+    drive(bench, 3.0, 3.5)
+    report = agent.step(3.5)
+    assert (report.delay, report.lateness, report.overloaded) == (0.0, 4.6, False)
+    state = snapshot(agent.team, observer, {"r1"}, 8.1)
+    assert state["robots"]["r1"]["says"]["peers"]["r2"]["age_s"] >= 4.6
+    findings = diagnosis(Heard(agent.team, observer, {"r1"}, 8.1, 5.0))
+    for lines in (remarks(state), [finding.what for finding in findings]):
+        assert "r1: the estimate is 4.6 s late" in lines
+
+
+def test_an_agent_that_oversleeps_its_end_makes_the_last_update(bench: Bench) -> None:
+    schedule = Schedule(bench.agents["r1"], end=6.0)
+    reports = []
+    while not schedule.is_over(20.0, settle=5.0):
+        reports.append(work(bench, schedule, 20.0))
+    assert reports[-1].stamp == 6.0

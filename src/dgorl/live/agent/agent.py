@@ -29,7 +29,7 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, with_lateness
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
@@ -105,6 +105,8 @@ class Agent:
         self._upgrades = UpgradeCheck()
         self._continuity = Continuity(journal.jumps)
         self._last_message = now
+        self._exchanged_at = now
+        """The latest time that the agent has been given. It also advances during a long computation."""
         self._clock_step = -inf, 0.0
         self._bundles = 0
         self._update_index = self._published_index = floor(now / team.configuration.period)
@@ -364,6 +366,7 @@ class Agent:
 
         With ``parts``, only some messages are processed. Repeat the call while the agent :attr:`is_receiving`.
         """
+        self._exchanged_at = now
         if not (parts and self.is_receiving):  # The parts must end even if messages keep arriving.
             self._messages.extend(self.transport.poll())
         count = len(self._messages)
@@ -460,7 +463,7 @@ class Agent:
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
         silent = () if self.latest is None else self.latest.estimate.faults
-        return Report(
+        report = Report(
             robot=self.robot,
             stamp=stamp,
             peers=dict(peers),
@@ -497,6 +500,7 @@ class Agent:
             stalled=self.latest is not None and self.latest.estimate.stalled,
             overloaded=self._overload.is_overloaded,
         )
+        return with_lateness(report, self._exchanged_at)
 
     def close(self) -> None:
         """Leave the network and close the journal. Raises JournalError if writing fails."""
@@ -570,6 +574,8 @@ class Agent:
                 silent_radios=silent,
                 faults=report.faults,
                 team_pose=report.team_pose,
+                lateness=report.lateness,
+                is_overloaded=report.overloaded,
             )
             self.transport.send(DETAILS, details)
         self.transport.send(TELEMETRY, bulletin)

@@ -75,6 +75,7 @@ class PredictionPublisher:
 
     def __init__(self, rate_hz: float, now: Callable[[], float], publish: Callable[[bytes], None]) -> None:
         self.latest: LatestEstimate | None = None
+        self.is_overloaded = False
         self._now, self._publish = now, publish
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._run, args=(1.0 / rate_hz,), daemon=True) if rate_hz else None
@@ -95,6 +96,6 @@ class PredictionPublisher:
             now, latest = self._now(), self.latest
             try:
                 if latest is not None:
-                    self._publish(latest.predict(now).line())
+                    self._publish(replace(latest.predict(now), overloaded=self.is_overloaded).line())
             except Exception:  # One failure must not end all later predictions.
                 log.exception("a prediction failed")

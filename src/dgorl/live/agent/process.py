@@ -26,7 +26,7 @@ from dgorl.live.agent.robot_clock import MachineClock, Pace
 from dgorl.live.agent.schedule import Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report, without_expired
+from dgorl.live.telemetry.report import Report, with_lateness, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
@@ -282,7 +282,7 @@ class _Process:
         schedule = Schedule(agent, self.rate, end)
         poll_s = self._choose_poll_interval()
         with self._standby.serving(lambda: self._exchange(agent, schedule)):
-            while not (self.stop.received or self.needs_exec) and self.now() < end + setup.settle:
+            while not (self.stop.received or self.needs_exec) and not schedule.is_over(self.now(), setup.settle):
                 if self.hangup.take():
                     self._reload(agent)
                 now = self.now()  # A bundle must not end later than the input that has been read.
@@ -294,6 +294,7 @@ class _Process:
                     return True
                 if (report := schedule.work(now)) is not None:
                     self._predictions.latest = agent.latest
+                    self._predictions.is_overloaded = report.overloaded
                     self._publish_report(report)
                 self.event_log.check(agent)
                 if self.interfaces.watched and time.monotonic() >= self._network_at:
@@ -396,7 +397,8 @@ class _Process:
     def _publish_report(self, report: Report) -> None:
         self.event_log.report(report)
         self.event_log.report_load(report, self.setup.team, self.setup.predict_rate)
-        line = without_expired(report, self.now()).line()
+        now = self.now()
+        line = without_expired(with_lateness(report, now), now).line()
         self.out.write(line)
         if self.local is not None:
             self.local.estimate(line)

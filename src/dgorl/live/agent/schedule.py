@@ -58,8 +58,14 @@ class Schedule:
         report = agent.step(min(now, self._end), parts=True, max_delay=self._max_delay)
         if report is not None:
             self._idle_at = report.updated + IDLE_FRACTION * self._period
-        self._has_ended = now >= self._end and agent.due > self._end
+        # Rounding can leave an update due at the very end, although the agent has none left to make.
+        is_idle = report is None and not agent.is_receiving and agent.due > -inf
+        self._has_ended = now >= self._end and (agent.due > self._end or is_idle)
         return report
+
+    def is_over(self, now: float, settle: float) -> bool:
+        """Return whether ``settle`` seconds have passed since the end, and no update up to it is overdue."""
+        return now >= self._end + settle and (self._has_ended or now < self._update_at)
 
     @property
     def next_work(self) -> float:

@@ -15,7 +15,7 @@ from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
-from dgorl.live.telemetry.report import Report
+from dgorl.live.telemetry.report import Report, describe_lateness
 from dgorl.logs.bags.mapping import AMCL_TOPIC
 from dgorl.measurements import WORLD
 from dgorl.runtime.backports import StrEnum
@@ -93,7 +93,8 @@ class MapOutputs:
         cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"
         if cause and world is not None and world.reason:
             cause += f"; {world.reason}"
-        return self._describe(source, cause)
+        late = describe_lateness(report.lateness, is_overloaded=False)
+        return self._describe(source, "; ".join(filter(None, [cause, late])))
 
     def note_kidnapping(self) -> None:
         """Make the pose unknown until a later estimate has one, because the robot was picked up or put down."""

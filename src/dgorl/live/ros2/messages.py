@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from dgorl.configuration import Motion
 from dgorl.estimate import Status, TeamFrameStatus
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import Move, OwnPose, Peer, Report, Upper
+from dgorl.live.telemetry.report import LATE_S, Move, OwnPose, Peer, Report, Upper, describe_lateness
 from dgorl.measurements import WORLD
 from dgorl.polar import Polar
 from dgorl.sensing.faults import FIX, SensorFault
@@ -170,9 +170,10 @@ def status(
     """
     peers = [
         {
-            "level": LEVELS.get(peer.status, WARN),
+            "level": max(LEVELS.get(peer.status, WARN), WARN if report.lateness > LATE_S else OK),
             "name": f"dgorl/{report.robot}/{name}",
-            "message": printable(f"{peer.status}: {peer.reason}" if peer.reason else str(peer.status)),
+            "message": printable(f"{peer.status}: {peer.reason}" if peer.reason else str(peer.status))
+            + _late_suffix(report),
             "hardware_id": name,
             "values": _key_values(
                 status=peer.status,
@@ -203,6 +204,8 @@ def status(
     is_lost = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
     if is_lost:
         remarks.append("the team contradicts this robot's fixes")
+    if late := describe_lateness(report.lateness, is_overloaded=report.overloaded):
+        remarks.append(late)
     agent = {
         "level": OK if not remarks else WARN,
         "name": f"dgorl/{report.robot}",
@@ -215,6 +218,8 @@ def status(
             team_frame_status=frame,
             stalled="yes" if report.stalled else "no",
             **_frame_values(report.team_pose),
+            overloaded="yes" if report.overloaded else "no",
+            lateness=f"{report.lateness:.1f}",
         ),
     }
     sensors = [
@@ -228,6 +233,10 @@ def status(
         for fault in (*report.faults, *faults)
     ]
     return {"header": {"stamp": _time(report.stamp)}, "status": [agent, *peers, *sensors]}
+
+
+def _late_suffix(report: Report) -> str:
+    return f" ({report.lateness:.1f} s late)" if report.lateness > LATE_S else ""
 
 
 def status_entry(name: str, robot: str, level: int, text: str, **values: object) -> Message:
@@ -296,7 +305,7 @@ def markers(stamped: Message, report: Report, anchors: Mapping[str, Sequence[flo
                     scale=scale,
                 )
         if hypotheses:
-            label = printable(name if peer.status in LOCATED else f"{name}: {peer.status}")
+            label = printable(name if peer.status in LOCATED else f"{name}: {peer.status}") + _late_suffix(report)
             above = planar_pose(hypotheses[0][1], z=2 * TEXT_HEIGHT_M)
             add(f"{name}/name", 0, (1.0,) * 4, type=TEXT, pose=above, scale={"z": TEXT_HEIGHT_M}, text=label)
     return {"markers": result}

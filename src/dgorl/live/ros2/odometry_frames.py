@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import replace
 from math import hypot, isfinite, remainder, tau
 from typing import TYPE_CHECKING, NamedTuple
@@ -21,7 +23,10 @@ from dgorl.se2 import Array
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
 
-HISTORY_LENGTH = 600
+HISTORY_LENGTH, SPACING_S = 7200, 0.05
+"""Fast odometry is thinned to this spacing, so the poses cover the 180 s by which an overloaded agent can be late."""
+NEIGHBORS = 6
+"""A lookup needs this many poses on each side of its time."""
 TWIST_SPAN_S = 0.1
 """A pose after the newest message continues the mean twist of this many seconds."""
 LARGEST_GAP_S = 0.5
@@ -90,7 +95,10 @@ class OdometryHistory:
         if hypot(row[1] - last[1], row[2] - last[2]) <= LEAST_RESET + RESET_FACTOR * motion.maximum_speed * span and (
             abs(remainder(row[3] - last[3], tau)) <= LEAST_RESET + RESET_FACTOR * motion.maximum_turn_rate * span
         ):
-            self._poses.append(row)
+            if len(self._poses) > 1 and row[0] - self._poses[-2][0] < SPACING_S:
+                self._poses[-1] = row
+            else:
+                self._poses.append(row)
             return None
         rows = np.array(self._poses)
         T_new_old = se2.compose(row[1:], se2.inverse(_interpolate(rows, last[0] + span)))
@@ -100,15 +108,17 @@ class OdometryHistory:
 
     def pose_at(self, stamp: float) -> Array | None:
         """Return the interpolated pose (x, y, yaw) at a time in seconds, or None if it is unknown."""
-        return _look_up(np.array(self._poses.copy()), stamp)
+        return _look_up(self._poses.copy(), stamp)
 
     def travel_since(self, stamp: float) -> Travel | None:
         """Return the poses at a time in seconds and at the newest message, or None without any. No reset parts them."""
-        rows = np.array(self._poses.copy())
-        return Travel(_look_up(rows, stamp), rows[-1, 1:], float(rows[-1, 0])) if len(rows) else None
+        poses = self._poses.copy()
+        return Travel(_look_up(poses, stamp), np.array(poses[-1][1:]), poses[-1][0]) if poses else None
 
 
-def _look_up(rows: Array, stamp: float) -> Array | None:
+def _look_up(poses: Sequence[tuple[float, ...]], stamp: float) -> Array | None:
+    index = bisect_left(poses, (stamp,))
+    rows = np.array([poses[k] for k in range(max(index - NEIGHBORS, 0), min(index + NEIGHBORS, len(poses)))])
     if not len(rows) or np.abs(rows[:, 0] - stamp).min() > LARGEST_GAP_S:
         return None
     return _interpolate(rows, stamp)

@@ -17,7 +17,15 @@ from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
-from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report, estimates_of, without_expired
+from dgorl.live.telemetry.report import (
+    OwnPose,
+    Peer,
+    Prediction,
+    Report,
+    estimates_of,
+    with_lateness,
+    without_expired,
+)
 from dgorl.measurements import WORLD
 
 ROBOT_TOPICS = {
@@ -57,6 +65,7 @@ class Outputs:
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
+        report = with_lateness(report, self._settings.now())
         if self._is_provisional(report.team_pose):
             report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
         further_entries = [] if self.map_outputs is None else [self.map_outputs.take(report)]
@@ -121,7 +130,9 @@ class Outputs:
     def _publish_team_odometry(self, line: Report | Prediction) -> None:
         """Publish the robot's pose in the team frame, unless a prediction has already described a later time."""
         settings, own = self._settings, line.team_pose
-        if own is None or 0.0 <= self._odometry_stamp - line.stamp < CLOCK_STEP_S:
+        # Only the clock shows that it was set back, because an overloaded agent's estimate can have any age.
+        was_set_back = max(settings.now(), line.stamp) <= self._odometry_stamp - CLOCK_STEP_S
+        if own is None or (line.stamp <= self._odometry_stamp and not was_set_back):
             return
         self._odometry_stamp, header = line.stamp, messages.header(line.stamp, settings.frames.team)
         odometry = messages.odometry(

@@ -17,7 +17,7 @@ from msgspec import Meta
 from dgorl.ellipse import major_sigma
 from dgorl.estimate import LinkState, ReasonCode
 from dgorl.live.gossip.messages import Head
-from dgorl.live.telemetry.report import OwnPose, Peer
+from dgorl.live.telemetry.report import LATE_S, OwnPose, Peer
 from dgorl.live.telemetry.telemetry import LARGEST_TELEMETRY, NAMES, Small, Telemetry, check_head, to_small
 from dgorl.live.transport.transport import DETAILS
 from dgorl.measurements import LARGEST, WORLD, valid_name
@@ -34,6 +34,8 @@ class Details(Head, frozen=True):
     monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
     ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
     The states ``wrong_fix SINCE`` and ``world X Y THETA SIGMA`` carry numbers. The latter is the sender's own pose.
+    The sender adds ``overloaded`` and ``late SECONDS`` about itself. A gateway's name is not valid in a row, so these
+    two have the name ``agent``.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -44,6 +46,9 @@ _decoder = msgspec.msgpack.Decoder(Details)
 _CODES = {code.value: code for code in ReasonCode}
 _STALLED = "stalled"
 _SILENT = "silent"
+_AGENT = "agent"
+_LATE = "late"
+_OVERLOADED = "overloaded"
 _WRONG_FIX = "wrong_fix"
 _STATES = {state.value: state for state in LinkState}
 
@@ -58,13 +63,18 @@ def write_details(
     silent_radios: Iterable[str] = (),
     faults: Iterable[SensorFault] = (),
     team_pose: OwnPose | None = None,
+    lateness: float = 0.0,
+    is_overloaded: bool = False,
 ) -> bytes:
     """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
 
     ``head`` is the header of the telemetry message that they belong to.
     """
     rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in peers.items()]
-    states = [(name, state.value) for name, state in links.items()]
+    states = [(_AGENT, _OVERLOADED)] if is_overloaded else []
+    if lateness > LATE_S:
+        states.append((_AGENT, f"{_LATE} {lateness:.1f}"))
+    states += [(name, state.value) for name, state in links.items()]
     stalled = [head.robot] * is_stalled + [name for name, peer in peers.items() if peer.stalled]
     states += [(name, _STALLED) for name in stalled]
     states += [(name, _SILENT) for name in silent_radios]
@@ -114,6 +124,8 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
         silent_radios=silent,
         wrong_fixes={name: since for name, (since,) in _numbers_in(details, _WRONG_FIX, 1)},
         world_pose=dict(_numbers_in(details, WORLD, 4)).get(bulletin.robot),
+        lateness=max([0.0, *(seconds for _, (seconds,) in _numbers_in(details, _LATE, 1))]),
+        overloaded=(_AGENT, _OVERLOADED) in details.links,
     )
 
 

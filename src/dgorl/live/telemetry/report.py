@@ -30,6 +30,8 @@ Pose = tuple[float, float, float]
 Upper = tuple[float, float, float, float, float, float]
 """The upper triangle of a covariance: xx, xy, xt, yy, yt, tt."""
 _UPPER = np.triu_indices(3)
+LATE_S = 1.0
+"""An estimate whose ``lateness`` exceeds this many seconds is too old to steer on."""
 
 
 class Hypothesis(msgspec.Struct, frozen=True):
@@ -190,6 +192,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     stalled: bool = False
     overloaded: bool = False
     """Whether the agent lacks the CPU time for all of its updates."""
+    lateness: float = 0.0
+    """The seconds from the time of the update until this line was published. The statuses do not allow for them."""
 
     @property
     def updated(self) -> float:
@@ -217,6 +221,7 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
     frame: str | msgspec.UnsetType = msgspec.UNSET
     stalled: bool = False
+    overloaded: bool = False
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -265,6 +270,19 @@ def without_expired(line: Line, now: float) -> Line:
     """Return an output line without the maneuvers that have expired by ``now`` seconds, while it was waiting."""
     valid = {name: move for name, move in line.maneuvers.items() if now < line.stamp + move.duration}
     return line if len(valid) == len(line.maneuvers) else msgspec.structs.replace(line, maneuvers=valid)
+
+
+def with_lateness(report: Report, now: float) -> Report:
+    """Return an estimate line as it is published at ``now`` seconds."""
+    return msgspec.structs.replace(report, lateness=max(report.lateness, round(now - report.updated, 3)))
+
+
+def describe_lateness(lateness: float, *, is_overloaded: bool) -> str:
+    """Return the remark on an agent that is overloaded or late by so many seconds. It is empty for any other."""
+    remarks = ["the agent is overloaded"] if is_overloaded else []
+    if lateness > LATE_S:
+        remarks.append(f"the estimate is {lateness:.1f} s late")
+    return ", and ".join(remarks)
 
 
 def team_pose_of(estimate: Estimate) -> OwnPose | None:

@@ -89,6 +89,7 @@ def _duplicate_evidence(seen: Seen, now: float) -> list[str]:
 
 
 def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:
+    age = ago + bulletin.lateness
     return {
         "s_ago": round(ago, 2),
         "version": bulletin.version,
@@ -100,10 +101,12 @@ def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:
         "rejected": dict(bulletin.rejected),
         "tick_ms": round(1e3 * bulletin.tick, 2),
         "odd": dict(bulletin.odd),
-        "peers": {name: _peer(peer, ago, name in bulletin.detailed) for name, peer in sorted(bulletin.peers.items())},
+        "peers": {name: _peer(peer, age, name in bulletin.detailed) for name, peer in sorted(bulletin.peers.items())},
         "links": {name: str(state) for name, state in sorted(bulletin.links.items())},
         "stalled": bulletin.stalled,
         "world_pose": bulletin.world_pose and list(bulletin.world_pose[:3]),
+        "overloaded": bulletin.overloaded,
+        "lateness_s": bulletin.lateness,
     }
 
 

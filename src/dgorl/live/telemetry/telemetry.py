@@ -125,6 +125,9 @@ class Telemetry:
     """For each robot whose fixes the team contradicts, the time in seconds since which it does."""
     world_pose: tuple[float, ...] | None = None
     """The sender's x, y and heading in the world frame, and the standard deviation of its position."""
+    lateness: float = 0.0
+    """The seconds by which the estimate was late when it was sent, or 0 if it was on time."""
+    overloaded: bool = False
 
 
 class TelemetryWriter:

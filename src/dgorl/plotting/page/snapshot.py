@@ -34,6 +34,8 @@ class RobotView:
     anchors: Mapping[str, Sequence[float]] | None = None
     world_pose: Sequence[float] | None = None
     """The robot's x, y and heading in the world frame, and the standard deviation of its position."""
+    lateness: float = 0.0
+    """The seconds by which the estimates were late when the robot reported them, or 0 if they were on time."""
 
 
 def snapshot(
@@ -67,6 +69,8 @@ def _encode_view(view: RobotView) -> dict[str, Any]:
     """Encode one robot's view. The map uses the world frame if the robot knows it, and otherwise its body frame."""
     T_ego_world = view.peers[WORLD].pose if WORLD in view.peers else None
     silence = f"silent for {view.age:.0f} s" if view.age >= LATE_AFTER_S else ""
+    if view.lateness:
+        silence = f"{view.lateness + view.age:.0f} s late"
     return {
         "is_body_frame": T_ego_world is None and view.anchors is None,
         "anchors": None if view.anchors is None else {name: list(at) for name, at in view.anchors.items()},

@@ -19,7 +19,7 @@ from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import NAV2_FRAMES, BridgeSettings, Frames
-from dgorl.live.telemetry.report import OwnPose, Peer, Report
+from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report
 from tests.support.bags.recorder import odometry
 from tests.support.live.bench import Bench
 from tests.support.ros2.inbox import Inbox
@@ -259,3 +259,33 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
     robot = Robot(settings_of(tmp_path, localizer=True), now=first.stamp - 1.0)
     robot.outputs.publish_estimate(first)
     assert robot.x_by_tf() == pytest.approx(3.0, abs=0.01)
+
+
+@pytest.mark.parametrize("late_s", [2.0, 8.0, 100.0])
+def test_only_the_clock_takes_the_odometry_back(tmp_path: Path, late_s: float) -> None:
+    robot = Robot(settings_of(tmp_path), now=199.0)
+    robot.outputs.publish_prediction(Prediction("r1", 200.0, {}, **located(3.0)))
+    robot.outputs.publish_estimate(replace(report({}), stamp=200.0 - late_s, **located(1.0)))
+    robot.now = 50.0
+    robot.estimate(**located(3.0))
+    for topic in ("team_odometry", "autopilot_odometry"):
+        assert list(map(seconds, robot.node.published[f"/dgorl/r1/{topic}"])) == [200.0, 50.0]
+
+
+@pytest.mark.parametrize(
+    ("late_s", "overloaded", "levels"), [(0.3, False, [0, 0, 0]), (0.3, True, [1, 0, 0]), (4.6, False, [1, 1, 1])]
+)
+def test_the_status_warns_of_lateness(robot: Robot, late_s: float, overloaded: bool, levels: list[int]) -> None:
+    robot.drive(5.0)
+    late = replace(report({"r2": TRACKED}), stamp=robot.now - late_s, overloaded=overloaded, **located(1.0))
+    robot.outputs.publish_estimate(late)
+    assert [entry["level"] for entry in robot.node.published["/dgorl/r1/status"][-1]["status"]] == levels
+
+
+def test_fast_odometry_continues_a_late_estimate(robot: Robot) -> None:
+    for _ in range(1000):
+        robot.now += 0.01
+        robot.x_in_odom += 0.01 * SPEED
+        robot.node.deliver("/odom", odometry(TYPES, round(robot.now * 1e9), robot.x_in_odom, 0.0, 0.0))
+    robot.outputs.publish_estimate(replace(report({}), stamp=robot.now - 9.0, **located(1.0)))
+    assert robot.x_by_tf() == pytest.approx(1.0 + 9.0 * SPEED)
