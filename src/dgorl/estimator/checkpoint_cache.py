@@ -7,7 +7,7 @@ pure function of the accepted measurements. A late measurement only invalidates 
 from __future__ import annotations
 
 from dataclasses import replace
-from math import ceil, floor, inf
+from math import ceil, inf, nextafter
 
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.neighborhood import find_first_outdated
@@ -121,4 +121,9 @@ class CheckpointCache:
         known = checkpoint.tracks or checkpoint.hypothesis_sets or checkpoint.alone or checkpoint.coasting
         if following < checkpoint.stamp + CHECKPOINT_INTERVAL or (known and self._store.configuration.window != "all"):
             return None
-        return g if following >= g else floor(following / CHECKPOINT_INTERVAL) * CHECKPOINT_INTERVAL
+        # The checkpoint that covers an operator's pose must record that it has had no effect.
+        fixes = (fix for own in self._store.view.fixes.values() for fix in own.between(checkpoint.stamp, g))
+        poses = (nextafter(fix.stamp, -inf) for fix in fixes if fix.by_operator and fix.stamp > checkpoint.stamp)
+        following = min([following, *poses])
+        quiet = g if following >= g else following // CHECKPOINT_INTERVAL * CHECKPOINT_INTERVAL
+        return quiet if quiet > checkpoint.stamp else None
