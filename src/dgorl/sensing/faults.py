@@ -92,6 +92,6 @@ def moved_world(robot: str, stamp: float) -> SensorFault:
 
 def ignored_pose(robot: str, stamp: float, wait_s: float) -> SensorFault:
     """Return the fault of the pose that an operator has set at ``stamp`` seconds, and that has not taken effect."""
-    action = f"it still will if that robot's odometry begins or resumes within {wait_s:g} s of it"
+    action = f"it still will if that robot's odometry begins or resumes within {wait_s:g} s of it, unless it drives on"
     advice = "check that this robot is switched on and sends odometry, and then set its pose again"
     return SensorFault(robot, OPERATOR_POSE, stamp, "has not taken effect", action, advice)

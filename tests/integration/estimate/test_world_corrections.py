@@ -7,7 +7,7 @@ from itertools import pairwise
 import numpy as np
 import pytest
 
-from dgorl import Fix, MeasurementError, Status, TeamFrameStatus, se2, smooth
+from dgorl import Fix, Localizer, MeasurementError, Odometry, Status, TeamFrameStatus, se2, smooth
 from dgorl.errors import Undetermined
 from dgorl.evaluation.outages import describe_outages
 from dgorl.measurements import known_at
@@ -251,3 +251,31 @@ def test_known_initial_poses_do_not_bring_a_discarded_world_back(optimize):
     assert all(world_error(log, each, ELSEWHERE) < 1.0 for each in later)
     assert later[0].team_pose.jumps > estimates[9.0]["r1"].team_pose.jumps
     assert_jumps_never_fall(estimates)
+
+
+def set_in_a_gap(stamp, twist, now, gap=(10, 20)):
+    """Return the estimate of a lone robot whose pose is set while it has no odometry."""
+    localizer = Localizer("r1")
+    localizer.add(Fix("r1", stamp, 4.0, 2.0, 0.0, by_operator=True))
+    for end in (k / 10 for k in range(1, 250)):
+        if not gap[0] < end <= gap[1]:
+            localizer.add(Odometry("r1", end - 0.1, end, *twist))
+    return localizer.update(now)
+
+
+@pytest.mark.parametrize("gap", [(10, 20), (10.3, 19.9)])
+@pytest.mark.parametrize(
+    ("stamp", "twist", "has_effect"),
+    [(12, (0.8, 0), False), (17, (-0.2, 0), False), (15, (0, 0.3), False), (12, (0, 0), True), (19.8, (0.8, 0), True)],
+)
+def test_a_pose_that_the_robot_has_left_unseen_has_no_effect(stamp, twist, has_effect, gap):
+    estimate = set_in_a_gap(stamp, twist, 23.0, gap)
+    assert (estimate.team_pose is not None) == has_effect
+    assert [fault.sensor for fault in estimate.faults] == ([] if has_effect else [OPERATOR_POSE])
+
+
+@pytest.mark.parametrize("gap", [(10, 100), (0, 100)])
+@pytest.mark.parametrize("stamp", [12.0, 15.0, 40.0, 43.5])
+def test_a_lone_robot_reports_a_pose_without_effect(stamp, gap):
+    (fault,) = set_in_a_gap(stamp, (0.8, 0.0), stamp + 14.0, gap).faults
+    assert (fault.sensor, fault.since) == (OPERATOR_POSE, stamp)

@@ -216,7 +216,7 @@ def _network(path: Path, options: Options) -> Iterator[Finding]:
 def _show(finding: Finding, console: Console) -> None:
     mark, style = MARKS[finding.level]
     line = Text(f"{mark} ", style=style)
-    line.append(f"{finding.area:<8}", style="dim" if finding.level == Level.OK else style)
+    line.append(f"{finding.area:<7} ", style="dim" if finding.level == Level.OK else style)
     line.append(plain_text(finding.what))
     if finding.advice:
         line.append(plain_text(f" → {finding.advice}", style="italic"))

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import readmit_restarted
 from dgorl.estimator.fixes.merging import merge_by_fixes
-from dgorl.estimator.fixes.relocation import Relocation, find_correction, relocate
+from dgorl.estimator.fixes.relocation import Relocation, find_correction, find_operator_pose, relocate
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Link, Step
 from dgorl.estimator.life_cycle.robots import Robots, State
@@ -57,7 +57,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     ignored = {**before.ignored_poses, **_find_operator_stamps(view, now)}
     for key in (key for key in current if key.robot in view.fixes):
         with suppress(Undetermined):
-            fix = view.operator_pose_on(key, now - 1.0, now)
+            fix = find_operator_pose(step, key)
             fix = fix or find_correction(step, found.tracks, key, sources, follow)
             if fix is None:
                 continue

@@ -16,6 +16,7 @@ from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import PoseOrigin
 from dgorl.measurements import Fix
@@ -30,6 +31,30 @@ class Relocation(NamedTuple):
     tracks: Sequence[Track]
     coasting: Sequence[Track]
     moved: Set[SegmentKey]
+
+
+def find_operator_pose(step: Step, key: SegmentKey) -> Fix | None:
+    """Return the operator's pose that takes effect in the last second, unless the robot has left it unseen.
+
+    A pose from a gap applies where the odometry resumes. A robot that moves at both ends has driven through that gap.
+    One end is no evidence, because some drivers are silent at rest.
+    """
+    view = step.view
+    pose = view.operator_pose_on(key, step.now - 1.0, step.now)
+    if pose is None or pose.stamp != key.begin:
+        return pose
+    earlier = [each for each in view.trajectories[key.robot].segments if each.key.begin < key.begin]
+    if not earlier or earlier[-1].end < view.horizon(step.now):
+        return pose
+    waiting = view.fixes[key.robot].between(key.begin - STORE.start_delay_s, key.begin)
+    unseen_s = key.begin - max(fix.stamp for fix in waiting if fix.by_operator)
+    twists = earlier[-1].core.twist(key.begin), step.segments[key].core.twist(step.now)
+    return None if all(_leaves_pose(twist, unseen_s) for twist in twists) else pose
+
+
+def _leaves_pose(twist: tuple[float, float, float], seconds: float) -> bool:
+    vx, vy, omega = twist
+    return hypot(vx, vy) * seconds > FIXES.unseen_travel_m or abs(omega) * seconds > FIXES.unseen_turn_rad
 
 
 def find_correction(

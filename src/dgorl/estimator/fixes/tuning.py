@@ -19,6 +19,10 @@ class FixTuning:
     """Its position must be known this well too. Otherwise the component would part again at once."""
     correction_sigmas: float = 2.0
     """A source corrects the pose of a parked robot if it steps by so many of its σ. Less may be noise."""
+    unseen_travel_m: float = 0.3
+    """An operator's pose from a gap in the odometry is outdated if the robot has probably driven this far since."""
+    unseen_turn_rad: float = 0.15
+    """The same holds for this turn. Both are three times the default σ of a fix."""
     ignored_after_s: float = 3.0
     """An operator's pose is reported as ignored from this age on. Until then, its odometry may still be under way."""
     ignored_until_s: float = 60.0
