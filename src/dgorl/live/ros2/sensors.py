@@ -195,6 +195,8 @@ class TopicSensor:
                 self._robot, sensor, began, "has no pose", "there are no fixes", self.fixes.missing_link
             )
             faults = [*faults, fault]
+        if isinstance(self.fixes, TfFixReader) and (conflict := self.fixes.fault):
+            faults = [*faults, conflict]
         if (since := self._late_since) is None:
             return faults
         symptom = f"arrives {self.reader.clock.backlog_ns * 1e-9:.1f} s late"

@@ -15,9 +15,11 @@ from dgorl.logs.bags.initial_poses import InitialPoseReader
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.robot_motion import Account, Stream, whole_messages
 from dgorl.logs.bags.stamps import seconds
-from dgorl.logs.bags.tf_fixes import TfFixReader
+from dgorl.logs.bags.tf_fixes import TWO_PUBLISHERS, TfFixReader
+from dgorl.logs.bags.tf_publishers import LEAST_INTRUSIONS, MEMORY_S
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import Fix, Movement, known_at
+from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fixes import TOO_FAR, FarFixError, are_outliers, project_gnss
 from dgorl.sensing.held_fix import STARTUP_S, FixRepeater
 
@@ -36,6 +38,7 @@ class RobotFixes:
         self.source = source
         self._map = bag_map
         self._skipped = account.skipped
+        self._faults = account.faults
         self._time_offset = bag_map.robots[name].time_offset
         kind = bag.topics[source.topic].type
         self._reader = reader = open_fix_reader(bag_map, name, kind, tree, account.skipped)
@@ -81,8 +84,18 @@ class RobotFixes:
         return projected
 
     def _take(self, message: Any, stamp: int) -> None:
-        if fix := self._reader.read(message, seconds(stamp) + self._time_offset):
+        fix = self._reader.read(message, seconds(stamp) + self._time_offset)
+        if isinstance(self._reader, TfFixReader) and (fault := self._reader.fault) and fault not in self._faults:
+            self._report_conflict(fault)
+        if fix is not None:
             self._fixes.append(fix)
+
+    def _report_conflict(self, fault: SensorFault) -> None:
+        """Report a second publisher, and take back the fixes of the time that it may have taken to notice it."""
+        self._faults.append(fault)
+        while self._fixes and self._fixes[-1].stamp > fault.since - LEAST_INTRUSIONS * MEMORY_S:
+            self._fixes.pop()
+            self._skipped[f"{TWO_PUBLISHERS} on {self.source.topic}"] += 1
 
 
 class OperatorPoses:

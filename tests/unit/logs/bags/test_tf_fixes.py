@@ -112,3 +112,39 @@ def test_child_frame_names_the_sensor_whose_poses_a_topic_has(tmp_path: Path) ->
     fixes = read_fixes(tmp_path, rows, "topic: /pose, child_frame: imu_link, owns_tf: false")
     assert_true(fixes)
     assert fixes[0].antenna == pytest.approx(mount[:2])
+
+
+@pytest.mark.parametrize("every", [1, 3])
+@pytest.mark.parametrize("rival", [(0.0, 0.0, 0.0), (4.0, -2.0, -0.7)])
+def test_a_second_publisher_is_named_and_gives_no_wrong_fix(tmp_path: Path, rival: tuple, every: int) -> None:
+    rows = [*slam(), *(link(k, "map", "odom", rival) for k in range(0, team.COUNT, every))]
+    topic_map = f"robots: {{ugv1: {{odometry: /ugv1/odom, fix: {{{FROM_TF}}}}}}}"
+    log = team.read(tmp_path, [*team.odometry(["ugv1"]), *rows], topic_map)
+    (fault,) = log.faults
+    assert "map → odom" in fault.what
+    assert "two publishers" in fault.what
+    fixes = [m for m in log.measurements if isinstance(m, Fix)]
+    if any(rival):
+        assert not fixes
+    else:
+        assert_true(fixes)
+
+
+def test_lasting_corrections_and_a_peers_conflict_cost_no_fix(tmp_path: Path) -> None:
+    rows = [link(k, "map", "odom", (k // 5 % 2, 1.0, 0.0)) for k in range(team.COUNT)]
+    rows += [link(k, "map", "ugv2/odom", (k % 2, 1.0, 0.0)) for k in range(team.COUNT)]
+    assert len(read_fixes(tmp_path, [*rows, *slam(corrections=0)])) == len(range(0, team.COUNT, 2))
+
+
+@pytest.mark.parametrize("merged", ["map", "floor"])
+def test_a_map_merger_extends_the_chain(tmp_path: Path, merged: str) -> None:
+    T_site_map = (10.0, 20.0, 1.0)
+    rows = [link(k, "site", merged, T_site_map) for k in range(0, team.COUNT, 20)]
+    if merged != "map":
+        rows.append(link(0, merged, "map", (0.0, 0.0, 0.0), "/tf_static"))
+    assert_true(read_fixes(tmp_path, [*rows, *slam()], FROM_TF.replace("map", "site")), T_site_map)
+
+
+def test_an_unconnected_body_frame_needs_a_static_transform(tmp_path: Path) -> None:
+    with pytest.raises(LogError, match=r"static transform between it and the base `.*base_link`"):
+        read_fixes(tmp_path, slam(base="body"), FROM_TF.replace("base_link", "body"))
