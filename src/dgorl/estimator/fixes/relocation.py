@@ -48,7 +48,7 @@ def find_operator_pose(step: Step, key: SegmentKey) -> Fix | None:
         return pose
     waiting = view.fixes[key.robot].between(key.begin - STORE.start_delay_s, key.begin)
     unseen_s = key.begin - max(fix.stamp for fix in waiting if fix.by_operator)
-    twists = earlier[-1].core.twist(key.begin), step.segments[key].core.twist(step.now)
+    twists = earlier[-1].core.twist(key.begin), step.segments[key].core.last_twist(step.now)
     return None if all(_leaves_pose(twist, unseen_s) for twist in twists) else pose
 
 
