@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.io.output_files import output_file
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import estimates_of
+from dgorl.live.telemetry.report import describe_lateness, estimates_of
 from dgorl.live.telemetry.telemetry import Telemetry
 from dgorl.plotting.live import draw_live
 from dgorl.plotting.style import picture
@@ -88,6 +88,8 @@ def _draw(axes: Axes, watcher: Watcher, robot: str | None) -> None:
     state = watcher.state()["robots"][ego]
     age_s = state["says"]["s_ago"]
     note = f"team {watcher.team.team}; at {telemetry.stamp:.1f} s on {ego}'s clock, received {age_s:.1f} s ago"
+    if late := describe_lateness(telemetry.lateness, is_overloaded=telemetry.overloaded):
+        note += f"; {late}"
     team, peers = watcher.team, estimates_of(telemetry.peers)
     names = list(dict.fromkeys([*team.roster.robots, *sorted(team.configuration.tags)]))
     draw_live(axes, team.frame_of(ego), peers, names, note, team.anchors_for(ego))
