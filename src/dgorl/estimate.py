@@ -410,7 +410,7 @@ class TeamPose:
 
 
 @restorable
-@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss")
+@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -443,6 +443,11 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     faults: tuple[SensorFault, ...] = ()
     """The whole team's radios that have fallen silent within reach, and the fixes that the team contradicts."""
+    world_position: PeerEstimate | None = None
+    """This robot's position among surveyed beacons, without a heading. A parked robot has it before any ``team_pose``.
+
+    It is None in predictions.
+    """
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -493,7 +498,8 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers", "faults")
-        return {name: _plain(getattr(self, name)) for name in (*told, "team_pose", "team_frame_status", "stalled")}
+        own = ("team_pose", "team_frame_status", "stalled", "world_position")
+        return {name: _plain(getattr(self, name)) for name in (*told, *own)}
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:

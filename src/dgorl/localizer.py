@@ -34,6 +34,7 @@ from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView
+from dgorl.estimator.output.world_position import prepare_world_position
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.saved.restoring import plan_restoration
 from dgorl.estimator.saved.saving import save_state
@@ -284,6 +285,8 @@ class Team:
         estimate = RobotView(self._among(state.members), state, robot, now).estimate()
         if (own := current_segment(self.history.view, robot, now)) is None or is_missing(own, now):
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
+        if locate := prepare_world_position(self._among(state.members), state, estimate):
+            estimate = defer(estimate, world_position=locate)
         found = self.frame.locate(self.history.view, state, estimate)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
             needed = {

@@ -106,6 +106,7 @@ class Predictor(NamedTuple):
         return defer(
             predicted,
             maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed),
+            world_position=lambda: None,
             team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )

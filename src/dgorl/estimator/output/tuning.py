@@ -25,6 +25,12 @@ class OutputTuning:
 
     In simulation, that held for up to 0.6% of updates.
     """
+    bounds_width_sigmas: float = 6.0
+    """In a multilateration, the bounds of a distance span this many σ. They include the radio's unknown offset."""
+    circle_misfit_sigmas: float = 1.5
+    """A larger residual rejects a multilateration. With few beacons, the fit absorbs most of an NLOS error."""
+    rival_position_cost: float = 12.0
+    """Another position fits the ranges too if its χ² exceeds that of the best by less than this."""
     fresh_range_s: float = 2.0
     """An older range does not bound the distance. Robots at walking speed have then moved by meters."""
     bounding_ranges: int = 4

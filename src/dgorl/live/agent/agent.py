@@ -29,7 +29,7 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, with_lateness
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, with_lateness, world_position_of
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
@@ -499,6 +499,7 @@ class Agent:
             frame=WORLD if self.team.frame_of(self.robot) == WORLD else UNSET,
             stalled=self.latest is not None and self.latest.estimate.stalled,
             overloaded=self._overload.is_overloaded,
+            world_position=None if self.latest is None else world_position_of(self.latest.estimate),
         )
         return with_lateness(report, self._exchanged_at)
 

@@ -194,6 +194,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """Whether the agent lacks the CPU time for all of its updates."""
     lateness: float = 0.0
     """The seconds from the time of the update until this line was published. The statuses do not allow for them."""
+    world_position: Peer | None = None
+    """The robot's position among surveyed beacons, while it has no ``team_pose``."""
 
     @property
     def updated(self) -> float:
@@ -291,6 +293,13 @@ def team_pose_of(estimate: Estimate) -> OwnPose | None:
         return None
     covariances = _upper(own.covariance), _upper(own.tangent_covariance)
     return OwnPose(own.frame, _pose(own.pose), *covariances, own.jumps, own.propagated_by)
+
+
+def world_position_of(estimate: Estimate) -> Peer | None:
+    """Convert the robot's position among surveyed beacons to its JSON form, unless it has a whole pose."""
+    if estimate.team_pose is not None or estimate.world_position is None:
+        return None
+    return _peer(estimate.world_position)
 
 
 def team_pose_of_tag(tag: PeerEstimate) -> tuple[OwnPose | None, TeamFrameStatus]:
