@@ -7,12 +7,14 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from dgorl import Fix, Range, Scenario, simulate
 from dgorl.cli.main import main
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
+from tests.integration.sensors.test_world_position import parked_log
 
 
 def write_log(folder: Path, sigma: float, robots: tuple[str, ...] = ("r1", "r2")) -> None:
@@ -52,3 +54,30 @@ def test_good_fixes_need_no_ranges(tmp_path: Path, capsys: pytest.CaptureFixture
     write_log(tmp_path, 0.05)
     assert run(tmp_path) == []
     assert "no peer can be located" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("robots", [("r1",), ("r1", "r2")])
+def test_world_poses_are_scored(tmp_path: Path, capsys: pytest.CaptureFixture[str], robots: tuple[str, ...]) -> None:
+    log = simulate(Scenario(robots=2, steps=20, area=10, sensors=("range",)))
+    rows = [Fix(robot, *row, sigma=0.05) for robot in robots for row in log.truth[robot].tolist()]
+    rows += [m for m in log.measurements if not isinstance(m, Range) and m.robot in robots]
+    truth = {robot: np.add(log.truth[robot], (0, 3, 4, 0)) for robot in robots}
+    write_folder(replace(log, robots=robots, measurements=in_order(rows), truth=truth, starts={}), tmp_path / "log")
+    run(tmp_path)
+    world = json.loads((tmp_path / "out/summary.json").read_text())["world"]
+    assert tuple(world["robots"]) == robots
+    assert world["position_rmse_m"] == pytest.approx(5.0, abs=0.3)
+    assert f"RMSE {world['position_rmse_m']:.2f} m" in capsys.readouterr().out
+
+
+def test_a_parked_robot_gets_its_position_and_a_whole_command(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    write_folder(parked_log(4), tmp_path / "log")
+    (config := tmp_path / "site.yaml").write_text("seed: 1")
+    (entry,) = run(tmp_path, "--config", str(config), "--until", "3")
+    assert "relative/world/cart.csv" in entry["advice"]
+    assert ",position," in (tmp_path / "out/relative/world/cart.csv").read_text()
+    said = " ".join(capsys.readouterr().out.split())
+    assert "No ground truth" not in said
+    assert f"--config {config} --until 3 --write" in said

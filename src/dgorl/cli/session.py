@@ -93,6 +93,8 @@ class Session:
     span: TimeSpan | None = None
     """The part of the log for which results are wanted, or None for all of it."""
     site_map: SiteMap | None = None
+    reading_options: tuple[str, ...] = ()
+    """The arguments with which another command reads the same data."""
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -107,7 +109,7 @@ def run_session(session: Session, *, as_json: bool) -> None:
     print_summary(summary, console)
     for entry in summary.get("no_world_pose", ()):
         print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
-    _print_diagnosis(summary, session.log, console)
+    _print_diagnosis(summary, session, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
     print_line(console, f"Results: {session.out}")
     if figures:
@@ -122,12 +124,13 @@ def run_session(session: Session, *, as_json: bool) -> None:
         print(json_line(summary))
 
 
-def _print_diagnosis(summary: Mapping[str, Any], log: Log, console: Console) -> None:
+def _print_diagnosis(summary: Mapping[str, Any], session: Session, console: Console) -> None:
     """After a poor result, print the mistakes that were found and the command that searches for others."""
     for finding in summary.get("diagnosis", ()):
         print_line(console, as_sentences(f"warning: {finding['what']}", finding["advice"]))
     if "diagnosis" in summary:
-        command = shlex.join(["dgorl", "doctor", str(log.path), "--write", "repairs.yaml"])
+        paths = map(str, session.paths or (session.log.path,))
+        command = shlex.join(["dgorl", "doctor", *paths, *session.reading_options, "--write", "repairs.yaml"])
         print_line(console, f"`{command}` checks the log for mistakes, and writes their repairs for --config.")
 
 

@@ -38,6 +38,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
     robots, egos = summary["robots"], summary["egos"]
     if len(robots) < 2 and not any(scores["peers"] for scores in egos.values()):
         console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
+        _print_world_poses(summary, console)
         return
     tags = tags_in(summary.get("configuration", {}))
     title = describe_team(len(robots), len(tags)) if robots else "Tags among beacons"
@@ -54,6 +55,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         table.add_section()
         table.add_row("team", *_row(summary["team"], None, has_truth=has_truth), style="bold")
     console.print(table)
+    _print_world_poses(summary, console)
     if failed := summary.get("internal_errors"):
         what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
         print_line(console, as_sentences(what, "please report the traceback, together with the log"))
@@ -63,10 +65,7 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         _print_unlocated(egos, console)
     for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():
         print_line(console, line)
-    unscored = [ego for ego, scores in egos.items() if not scores["truth_fraction"]]
-    if unscored:
-        subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
-        print_line(console, f"No ground truth for {subject}, so errors are unknown. Supply it with --truth FILE.")
+    _print_unscored(summary, console)
     if pauses := summary.get("pauses"):
         total_s = sum(end - start for start, end in pauses)
         count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
@@ -81,6 +80,32 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
         if summary.get("used", {}).get("fixes"):
             result = "the estimates come from the odometry and the fixes alone"
         print_line(console, f"The log has no measurements between robots, so {result}.")
+
+
+def _print_unscored(summary: Mapping[str, Any], console: Console) -> None:
+    """Name the robots whose errors are unknown, and what they lack."""
+    egos = summary["egos"]
+    unscored = [ego for ego, scores in egos.items() if not scores["truth_fraction"]]
+    with_truth = summary.get("with_truth", ())
+    if "world" not in summary and (alone := [ego for ego in unscored if ego in with_truth]):
+        print_line(console, f"Scoring {', '.join(alone)} needs a world pose, or the ground truth of a peer.")
+    if unscored := [ego for ego in unscored if ego not in with_truth]:
+        subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
+        print_line(console, f"No ground truth for {subject}, so errors are unknown. Supply it with --truth FILE.")
+
+
+def _print_world_poses(summary: Mapping[str, Any], console: Console) -> None:
+    """Print how often the robots were located in the world frame, and how well."""
+    if (world := summary.get("world")) is None:
+        return
+    parts = [f"{100 * world['tracked_fraction']:.1f} % located"]
+    if world["position_rmse_m"] is not None:
+        heading = "" if world["heading_rmse_deg"] is None else f" and {world['heading_rmse_deg']:.1f}°"
+        parts.append(f"RMSE {world['position_rmse_m']:.2f} m{heading}")
+        parts.append(f"{100 * world['coverage_95']:.1f} % in the 95 % ellipse")
+    without_pose = {robot for entry in summary.get("no_world_pose", ()) for robot in entry["robots"]}
+    subject = "positions" if without_pose >= world["robots"].keys() else "poses"
+    print_line(console, f"World {subject}: {', '.join(parts)}.")
 
 
 def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:

@@ -41,7 +41,8 @@ def check_connectivity(log: Log, configuration: Configuration, duration: float) 
         elif isinstance(m, RelativePose) and not m.prior:
             counts["pose"][m.reference, m.robot] += 1
     if len(log.members) < 2:
-        yield problem(AREA, "the log has only one robot, so there is no peer to localize", "record two or more robots")
+        advice = "record two or more robots, or ranges to anchors that are listed under `beacons`"
+        yield problem(AREA, "the log has only one robot, so there is no peer to localize", advice)
         return
     with_fixes = {m.robot for m in log.measurements if isinstance(m, Fix)}
     if not counts and len(with_fixes) < 2:

@@ -27,10 +27,11 @@ from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.outages import describe_outages
-from dgorl.evaluation.records import PairRecord, Records
+from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, find_usual_odometry, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.evaluation.world_scores import score_world_poses
 from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
 from dgorl.runtime.resources import peak_rss_mb
@@ -68,9 +69,10 @@ def write(
     """
     make_folder(directory)
     heights = any(record.height is not None for record in records.pairs.values())
-    for (ego, peer), record in records.pairs.items():
+    for record in (*records.pairs.values(), *records.world_positions.values()):
+        ego = record.ego
         folder = make_folder(directory / "relative" / file_name(ego))
-        name = file_name(peer)
+        name = file_name(record.peer)
         write_lines(folder / f"{name}.csv", csv_lines(record, heights))
         write_lines(folder / f"{tum_stem(name)}.tum", tum_lines(record.t[record.located], record.pose[record.located]))
         known = np.isfinite(record.truth).all(axis=1)
@@ -107,6 +109,10 @@ def write(
         "configuration": as_dict(configuration),
         "supplied_settings": overlay(supplied, removals),
         "versions": versions(),
+        "with_truth": [
+            name for name in sorted(records.truth) if np.isfinite(truth_at(records.truth, name, records.stamps)).any()
+        ],
+        **score_world_poses(records),
     }
     if records.outages:
         summary["faults"] = [*about.get("faults", ()), *describe_outages(records.outages)]

@@ -35,6 +35,15 @@ from dgorl.sensing.faults import SensorFault
 LOCATED = (Status.POSITION, Status.TRACKED)
 MAXIMUM_GAP = 1.0
 """Ground truth is not interpolated across gaps longer than this many seconds."""
+_NOT_IN_WORLD = PeerEstimate(
+    None,
+    None,
+    Status.UNOBSERVABLE,
+    0.0,
+    0.0,
+    "its position in the world is not determined",
+    reason_code=ReasonCode.POSITION_UNCERTAIN,
+)
 
 
 @dataclass(frozen=True)
@@ -125,6 +134,7 @@ class Records:
         tag_readings: The edges of the measurements of tags, in the order of time.
         outages: For each silent radio or wrong fix, the time of the last update that reported it.
         team_frame_statuses: For each ego robot, how many updates had each status that gives no pose in the team frame.
+        world_positions: The positions among surveyed beacons of each ego robot that at times had one, but no heading.
     """
 
     egos: tuple[str, ...]
@@ -145,6 +155,7 @@ class Records:
     tag_readings: tuple[Edge, ...] = ()
     outages: Outages = field(default_factory=dict)
     team_frame_statuses: Mapping[str, Mapping[TeamFrameStatus, int]] = field(default_factory=dict)
+    world_positions: Mapping[str, PairRecord] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -173,6 +184,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     exchanges: list[Exchange] = []
     team_poses: dict[str, dict[float, TeamPose]] = {}
     team_frame_statuses = defaultdict[str, Counter[TeamFrameStatus]](Counter)
+    positions = defaultdict[str, dict[float, PeerEstimate]](dict)
     stalled: dict[str, set[int]] = {}
     outages: dict[SensorFault, float] = {}
     for tick in ticks:
@@ -195,6 +207,8 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 team_poses.setdefault(ego, {})[tick.stamp] = estimate.team_pose
             else:
                 team_frame_statuses[ego][estimate.team_frame_status] += 1
+            if estimate.world_position is not None:
+                positions[ego][tick.stamp] = estimate.world_position
             if estimate.formation is not None:
                 formations[estimate.formation.stamp] = estimate.formation
             if estimate.calibration is not None:
@@ -207,11 +221,10 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth, stalled.get(a, ()))
         for (a, b), estimates in sorted(rows.items())
     }
-    cpu = {ego: np.array(seconds) for ego, seconds in sorted(tick_s.items())}
     return Records(
-        tuple(cpu),
+        tuple(sorted(tick_s)),
         t,
-        cpu,
+        {ego: np.array(seconds) for ego, seconds in sorted(tick_s.items())},
         pairs,
         truth,
         last,
@@ -225,7 +238,19 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         team_poses=team_poses,
         outages=outages,
         team_frame_statuses=dict(team_frame_statuses),
+        world_positions={
+            ego: record_in_world(ego, t, own, truth)
+            for ego, own in positions.items()
+            if own.keys() - team_poses.get(ego, {}).keys()
+        },
     )
+
+
+def record_in_world(
+    robot: str, t: Array, known: Mapping[float, PeerEstimate], truth: Mapping[str, Array]
+) -> PairRecord:
+    """Return the record of a robot in the world frame, from its estimates at some of the update times ``t`` (T,)."""
+    return _record(WORLD, robot, t, [known.get(stamp, _NOT_IN_WORLD) for stamp in t.tolist()], truth, ())
 
 
 def graphs_of(estimates: Iterable[Estimate]) -> list[OptimizedGraph]:

@@ -36,6 +36,8 @@ def planned_files(egos: Iterable[str], members: Iterable[str], *, with_report: b
         files += [REPORT, "figures/trajectories.png", "figures/calibration.png"]
     for ego in egos:
         files += [f"figures/error_{ego}.png"] if with_report else []
+        if ego != WORLD:
+            files += [f"relative/{WORLD}/{name}" for name in (f"{ego}.csv", *_tum_files(ego))]
         for peer in peers:
             if peer != ego:
                 files += [f"relative/{ego}/{name}" for name in (f"{peer}.csv", *_tum_files(peer))]

@@ -31,15 +31,19 @@ _CAUSES = {
 def describe_missing_world(records: Records, limits: StatusLimits, fixes: Sequence[Fix]) -> list[dict[str, Any]]:
     """Return the summary's ``no_world_pose``, which groups the robots by cause. It is empty without a world frame."""
     groups: dict[TeamFrameStatus, list[str]] = defaultdict(list)
+    entries = []
     for ego in records.egos:
         counts = records.team_frame_statuses.get(ego, {})
-        is_expected = ego != WORLD and (fixes or (ego, WORLD) in records.pairs)
+        is_expected = ego != WORLD and (fixes or (ego, WORLD) in records.pairs or ego in records.world_positions)
         if is_expected and not any(pose.frame == WORLD for pose in records.team_poses.get(ego, {}).values()):
             # A robot that was ever only too uncertain has overcome all other causes.
             is_uncertain = TeamFrameStatus.UNCERTAIN in counts
             usual = max(counts, key=counts.__getitem__, default=TeamFrameStatus.NOT_LOCATED)
-            groups[TeamFrameStatus.UNCERTAIN if is_uncertain else usual].append(ego)
-    entries = []
+            status = TeamFrameStatus.UNCERTAIN if is_uncertain else usual
+            if ego in records.world_positions:
+                entries.append(_describe_missing_heading(ego, status))
+            else:
+                groups[status].append(ego)
     for status, robots in groups.items():
         cause, advice = _CAUSES.get(status) or _describe_missing_link(fixes, limits)
         if status is TeamFrameStatus.UNCERTAIN and fixes:
@@ -48,6 +52,12 @@ def describe_missing_world(records: Records, limits: StatusLimits, fixes: Sequen
         what = f"{', '.join(robots)} never had a world pose, because {cause}"
         entries.append({"robots": robots, "status": status.value, "what": what, "advice": advice})
     return entries
+
+
+def _describe_missing_heading(robot: str, status: TeamFrameStatus) -> dict[str, Any]:
+    what = f"{robot} never had a world pose, because its heading is unknown"
+    advice = f"its position is in relative/{WORLD}/{robot}.csv; ranges give the heading once it drives"
+    return {"robots": [robot], "status": status.value, "what": what, "advice": advice}
 
 
 def _describe_missing_link(fixes: Sequence[Fix], limits: StatusLimits) -> tuple[str, str]:

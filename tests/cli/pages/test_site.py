@@ -25,6 +25,7 @@ from dgorl.plotting.page.snapshot import RobotView, snapshot
 from dgorl.replay import replay
 from tests.cli.pages.browser import opened
 from tests.cli.pages.test_live import peer_at
+from tests.integration.sensors.test_world_position import parked_log
 from tests.support.commandline import Dgorl
 from tests.unit.plotting.test_site_map import ROOM, write_map
 
@@ -116,3 +117,18 @@ def test_a_site_map_is_drawn_under_a_world_pose_that_is_too_uncertain_to_publish
     records = collect(replay(log, log.settings({"status": {"accuracy": 1e-4, "accuracy_per_metre": 1e-6}})), log.truth)
     assert not any(pose.frame == "world" for own in records.team_poses.values() for pose in own.values())
     assert has_world_frame(records)
+
+
+@pytest.mark.long
+def test_the_report_shows_one_robot_and_each_anchor_once(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
+    log = parked_log(6)
+    write_folder(replace(log, measurements=in_order([*log.measurements, Fix("cart", 3, 3, 5, 1)])), tmp_path / "log")
+    dgorl("run", tmp_path / "log", "-o", tmp_path / "out")
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
+        page.set_viewport_size({"width": 1400, "height": 900})
+        page.wait_for_selector("body[data-ready=yes]")
+        assert page.locator("#about").inner_text().startswith("1 robot · 4 beacons")
+        for index in (3, 11):
+            page.evaluate(f"() => report.seek({index})")
+            assert sorted(page.evaluate("() => report.map.labels.source.data.text")) == ["a0", "a1", "a2", "a3", "cart"]
+        assert page.locator("#site").evaluate("(table) => table.offsetWidth <= table.parentElement.clientWidth")

@@ -93,5 +93,18 @@ def main(options: Options) -> None:
         is_smoothed=options.smooth,
         span=find_span(log, options.since, options.until),
         site_map=site_map,
+        reading_options=_list_reading_options(options),
     )
     run_session(session, as_json=options.json)
+
+
+def _list_reading_options(options: Options) -> tuple[str, ...]:
+    """Return the given options that ``dgorl doctor`` needs too."""
+    flags = {
+        "--topic-map": options.map,
+        "--msgs": options.msgs,
+        "--config": options.config,
+        "--from": options.since,
+        "--until": options.until,
+    }
+    return tuple(word for flag, value in flags.items() if value is not None for word in (flag, str(value)))

@@ -32,7 +32,9 @@ from dgorl.sensing.screening import screen
 
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]
 """Wraps an iterable of messages, given their total count, so that a caller can show progress."""
-_MAY_BE_A_RADIO = re.compile(r"uwb|ranging|rssi|linktrack|dwm\d|pozyx", re.IGNORECASE)
+_MAY_BE_A_RADIO = re.compile(
+    r"uwb|ranging|rssi|linktrack|dwm\d|pozyx|beacon|anchor|decawave|qorvo|nooploop", re.IGNORECASE
+)
 LISTED_TOPICS = 12
 """The largest number of unused topics that the note to the user lists by name."""
 

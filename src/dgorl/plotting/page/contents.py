@@ -85,6 +85,13 @@ def contents(
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
         "site_map": site_map and asdict(site_map),
         "world_shares": _find_world_shares(records, stamps, is_expected="no_world_pose" in summary),
+        "world_positions": {
+            ego: {
+                "pose": _columns(_take(each.pose, rows[ego])),
+                "ellipse": _columns(_take(ellipse(each.covariance), rows[ego])),
+            }
+            for ego, each in records.world_positions.items()
+        },
         "trajectories": {
             method: {robot: _columns(_take(positions, common_rows)) for robot, positions in each.items()}
             for method, each in records.trajectories.items()
@@ -109,7 +116,11 @@ def contents(
 def has_world_frame(records: Records) -> bool:
     """Return whether any estimate of a run is in the world frame."""
     frames = (pose.frame for own in records.team_poses.values() for pose in own.values())
-    return WORLD in frames or any(has_world_estimate(records, ego) for ego in records.egos)
+    return (
+        WORLD in frames
+        or bool(records.world_positions)
+        or any(has_world_estimate(records, ego) for ego in records.egos)
+    )
 
 
 def _list_warnings(summary: Mapping[str, Any]) -> list[str]:

@@ -8,7 +8,7 @@
 //   truth   name -> true pose in the map frame
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
-//   beacons    name -> position in the map frame, for those that are not peers
+//   beacons    name -> position in the map frame, which replaces a peer of that name
 //   isWorldFrame  true if the map frame is the world frame, in which the site map is drawn
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
 //   incidents  a list of {robot, label} for the current stalls and faults
@@ -173,6 +173,7 @@ class TeamMap {
       addRobot(name, position, { filled: true, marker: "square", color: cssColor("soft") });
     }
     for (const [name, peer] of Object.entries(scene.peers)) {
+      if (Object.hasOwn(scene.beacons ?? {}, name)) continue;
       const [opacity, marker] = [peer.late ? 0.35 : 1, peer.is_tag ? "diamond" : "circle"];
       for (const candidate of peer.candidates) {
         const pose = compose(scene.pose, candidate.pose);

@@ -40,8 +40,10 @@ class Report {
     Object.assign(this, { ego: this.egos[0], peer: null, parameter: this.parameters[0], index: data.t.length - 1, speed, animation: null });
     this.map = new TeamMap($("map"), data.colors, (name) => this.egos.includes(name) && this.select(name, this.peer), data.site_map);
     this.worldPaths = Object.entries(data.views).filter(([, view]) => view.world_pose).map(([name, view]) => [name, view.world_pose]);
-    if (this.worldPaths.length || this.egos.includes("world")) {
+    this.hasRobotsOnSite = this.worldPaths.length > 0 || Object.keys(data.world_positions).length > 0;
+    if (this.hasRobotsOnSite || this.egos.includes("world")) {
       this.site = new SiteView(this.map);
+      this.site.include(Object.values(data.summary.configuration?.beacons ?? {}));
       this.site.include(this.worldPaths.flatMap(([, columns]) => data.t.map((_, k) => rowAt(columns, k))));
     }
     this.list = new PeerList($("peers"), data.colors, data.statuses, (name) => this.select(this.ego, name));
@@ -95,9 +97,11 @@ class Report {
     const duration = this.end >= 120 ? `${(this.end / 60).toFixed(1)} min` : `${this.end.toFixed(0)} s`;
     const sensors = (summary.measurements ?? []).join(" + ");
     const counted = (count, noun) => (count ? `${count} ${noun}${count === 1 ? "" : "s"}` : "");
+    const beacons = robots.filter((name) => Object.hasOwn(summary.configuration?.beacons ?? {}, name));
+    const driven = summary.robots?.filter((name) => !this.tags.has(name)) ?? this.egos;
     const team = summary.robots?.length === 0 ? "tags among beacons"
-      : [counted(robots.length - this.tags.size, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
-    $("about").textContent = [team, this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
+      : [counted(driven.length, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
+    $("about").textContent = [team, driven.length ? counted(beacons.length, "beacon") : "", this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
     showFigures(summary, this.data.world_shares);
     showWarnings(this.data.warnings);
     $("world-section").hidden = !Object.keys(this.data.world_shares).length;
@@ -141,7 +145,7 @@ class Report {
     const query = new URLSearchParams(location.hash.slice(1));
     const [ego, peer, t] = ["ego", "peer", "t"].map((name) => query.get(name));
     if (this.egos.includes(ego)) this.ego = ego;
-    this.showsSite = Boolean(this.site) && (query.get("view") === "site" || (ego === null && peer === null && this.worldPaths.length > 0));
+    this.showsSite = Boolean(this.site) && (query.get("view") === "site" || (ego === null && peer === null && this.hasRobotsOnSite));
     this.peer = this.validPeer(peer);
     if (t !== null && Number.isFinite(Number(t))) this.index = this.indexAt(Number(t));
     this.drawViewpoint();
@@ -443,7 +447,13 @@ class Report {
     const recent = (values) => values.slice(first, index + 1).map((value) => value ?? NaN);
     const trailsOf = (paths, isTruth) => paths.map(([name, [xs, ys]]) => ({ name, xs: recent(xs), ys: recent(ys), isTruth }));
     const trails = [...trailsOf(Object.entries(data.truth), true), ...trailsOf(this.worldPaths, false)];
-    const views = this.egos.map((ego) => [ego, { world_pose: rowAt(data.views[ego].world_pose ?? [], index), peers: this.peersOf(ego) }]);
+    const withoutAnchors = (peers) => Object.fromEntries(Object.entries(peers).filter(([name]) => !Object.hasOwn(this.beacons, name)));
+    const views = this.egos.map((ego) => [ego, { world_pose: rowAt(data.views[ego].world_pose ?? [], index), peers: withoutAnchors(this.peersOf(ego)) }]);
+    // A robot without a heading has no world pose, so the world sees it as it sees a tag.
+    const positions = Object.entries(data.world_positions).map(([name, { pose, ellipse }]) =>
+      [name, { pose: rowAt(pose, index), ellipse: rowAt(ellipse, index), status: "position", has_heading: false }]);
+    const tags = this.egos.includes("world") ? this.peersOf("world") : {};
+    views.push(["world", { peers: { ...tags, ...Object.fromEntries(positions.filter(([, { pose }]) => hasPosition(pose))) } }]);
     this.site.draw(Object.fromEntries(views), { ...scene, trails });
   }
 

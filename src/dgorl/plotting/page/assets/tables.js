@@ -18,6 +18,7 @@ function showFigures(summary, worldShares) {
     [fixed(team.heading_rmse_deg, 1, "°"), "heading RMSE"],
     [percent(team.tracked_fraction), "of peers located"],
     [percentRange(Object.values(worldShares)), "of the time with a world pose"],
+    [fixed(summary.world?.position_rmse_m, 2, " m"), "world RMSE"],
     [percent(team.coverage_95), "in 95 % ellipse"],
     [cpuTimes.length ? fixed(cpuTimes.reduce((a, b) => a + b) / cpuTimes.length, 1, " ms") : "–", "CPU per update"],
   ];
