@@ -85,11 +85,10 @@ def print_summary(summary: Mapping[str, Any], console: Console) -> None:
 def _print_unscored(summary: Mapping[str, Any], console: Console) -> None:
     """Name the robots whose errors are unknown, and what they lack."""
     egos = summary["egos"]
-    unscored = [ego for ego, scores in egos.items() if not scores["truth_fraction"]]
-    with_truth = summary.get("with_truth", ())
-    if "world" not in summary and (alone := [ego for ego in unscored if ego in with_truth]):
+    alone = summary.get("truth_without_peers", ())
+    if alone and "world" not in summary:
         print_line(console, f"Scoring {', '.join(alone)} needs a world pose, or the ground truth of a peer.")
-    if unscored := [ego for ego in unscored if ego not in with_truth]:
+    if unscored := [ego for ego, scores in egos.items() if not scores["truth_fraction"] and ego not in alone]:
         subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
         print_line(console, f"No ground truth for {subject}, so errors are unknown. Supply it with --truth FILE.")
 

@@ -27,11 +27,11 @@ from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.outages import describe_outages
-from dgorl.evaluation.records import PairRecord, Records, truth_at
+from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, find_usual_odometry, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
-from dgorl.evaluation.world_scores import score_world_poses
+from dgorl.evaluation.world_scores import find_lone_truth, score_world_poses
 from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
 from dgorl.runtime.resources import peak_rss_mb
@@ -109,11 +109,10 @@ def write(
         "configuration": as_dict(configuration),
         "supplied_settings": overlay(supplied, removals),
         "versions": versions(),
-        "with_truth": [
-            name for name in sorted(records.truth) if np.isfinite(truth_at(records.truth, name, records.stamps)).any()
-        ],
         **score_world_poses(records),
     }
+    if alone := find_lone_truth(records):
+        summary["truth_without_peers"] = alone
     if records.outages:
         summary["faults"] = [*about.get("faults", ()), *describe_outages(records.outages)]
     text = json.dumps(summary, indent=2, ensure_ascii=False, allow_nan=False)

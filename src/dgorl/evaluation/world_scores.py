@@ -8,7 +8,7 @@ import numpy as np
 
 from dgorl.estimate import PeerEstimate, Status
 from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import PairRecord, Records, record_in_world
+from dgorl.evaluation.records import PairRecord, Records, record_in_world, truth_at
 from dgorl.measurements import WORLD
 
 
@@ -19,6 +19,17 @@ def score_world_poses(records: Records) -> dict[str, Any]:
         return {}
     each = {name: figures([record]) for name, record in robots.items()}
     return {"world": {**figures(list(robots.values())), "robots": each}}
+
+
+def find_lone_truth(records: Records) -> list[str]:
+    """Return the robots that have ground truth while no peer has any, so that only their world poses can be scored."""
+    return [
+        ego
+        for ego in records.egos
+        if ego in records.truth
+        and np.isfinite(truth_at(records.truth, ego, records.stamps)).any()
+        and not any(np.isfinite(record.truth).any() for record in records.of(ego).values())
+    ]
 
 
 def _record_of(records: Records, ego: str) -> PairRecord:
