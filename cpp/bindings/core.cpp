@@ -176,6 +176,7 @@ nb::object chain_poses(nb::handle start, nb::handle deltas) {
 }  // namespace
 
 void bind_adders(nb::class_<Graph>& graph);
+void bind_obstacles(nb::module_& m);
 void bind_store(nb::module_& m);
 void bind_window(nb::module_& m);
 void bind_tracking(nb::module_& m);
@@ -238,6 +239,7 @@ void bind(nb::module_& m) {
   bind_candidates(m);
   bind_poses(m);
   bind_segments(m);
+  bind_obstacles(m);
   bind_store(m);
   bind_window(m);
   bind_border(m);

@@ -1,5 +1,6 @@
 // Bindings of the tracker, and of the fault test that the search shares with it.
 #include <nanobind/stl/array.h>
+#include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/tuple.h>
@@ -8,8 +9,8 @@
 #include "builder.hpp"
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/links/nlos.hpp"
-#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/tracker.hpp"
 #include "dgorl/tracking/wheels.hpp"
@@ -61,7 +62,9 @@ SourceModel source_of(nb::handle given) {
           field<double>(given, "least_slow"),
           field<double>(given, "link_offset"),
           field<bool>(given, "starts_cluttered"),
-          field<double>(given, "usual_slow")};
+          field<double>(given, "usual_slow"),
+          field<std::optional<Site>>(given, "site"),
+          field<int>(given, "obstacle_excess")};
 }
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
@@ -84,7 +87,7 @@ void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb:
   }
   for (const nb::handle given : sources) {
     const SourceModel& source = model.sources.emplace_back(source_of(given));
-    for (const int index : {source.shift, source.gain, source.delay})
+    for (const int index : {source.shift, source.gain, source.delay, source.obstacle_excess})
       require(is_parameter(index, model.parameters.size()), "sources: index out of range");
   }
   new (self) Model{std::make_shared<const TrackerModel>(std::move(model))};

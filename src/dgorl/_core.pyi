@@ -608,6 +608,11 @@ class Component:
 
         ``members`` holds the index of the reference, or −1 for the world, and that of the robot.
         """
+    def set_site(self, site: Site, excess: float, variance: float, is_located: bool) -> None:
+        """Correct the ranges of its windows for obstacles, each of which has a mean ``excess`` with this ``variance``.
+
+        The site's map applies only if the component ``is_located`` in the world frame.
+        """
     def leave_out(self, keys: ArrayLike) -> None:
         """Omit the measurements with these keys (K, 6).
 
@@ -616,6 +621,20 @@ class Component:
         """
     def window(self, low: float, limit: float) -> Window:
         """Build the sliding window with the measurements from ``low`` to ``limit`` (seconds)."""
+
+@final
+class ObstacleGrid:
+    """The obstacles of an occupancy map. Its first row has the least y, and a free cell is zero."""
+
+    def __init__(self, cells: NDArray[np.uint8], resolution: float, origin: tuple[float, float, float]) -> None: ...
+    def count(self, lines: ArrayLike) -> _Indices:
+        """Return the number of obstacles (M,) between the world positions (x, y) at both ends of ``lines`` (M, 4)."""
+
+@final
+class Site:
+    """The model of a site's obstacles, from ``ObstacleStatistics`` and an optional map."""
+
+    def __init__(self, statistics: object, map: ObstacleGrid | None) -> None: ...
 
 @final
 class Border:

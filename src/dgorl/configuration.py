@@ -28,6 +28,8 @@ from dgorl.io.text import (
     of_type,
 )
 from dgorl.io.yaml_files import PlainYamlError, plain_yaml
+from dgorl.occupancy.grid import OccupancyMap
+from dgorl.occupancy.setting import to_map, with_map_beside
 from dgorl.runtime.pickles import restorable
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
@@ -47,6 +49,8 @@ MAX_PRIOR = 1e50
 """The largest value under ``priors``. The estimator multiplies variances, which overflows not far above this."""
 FIX_SETTINGS = ("docks", "origin", "origin_yaw", "gnss_antennas")
 """The settings that turn the names of docks and GNSS coordinates into fixes."""
+SITE_SETTINGS = ("site_map", "obstacles")
+"""The settings that describe the obstacles."""
 NAMED_SECTIONS = ("docks", "gnss_antennas", "antennas", "beacons", "devices", "odometry")
 """The settings that hold one entry for each name."""
 
@@ -368,6 +372,13 @@ class Configuration:
     """The GNSS antenna's position [x, y] in the body frame in meters, by robot name or as `default`."""
     fix_patience: float = 60.0
     """Fixes that contradict the world frame, and are no routine correction, replace it after this many seconds."""
+    site_map: str | Path | OccupancyMap | None = None
+    """Nav2's YAML file of the site's occupancy map, in the world frame. Ranges through its obstacles are corrected.
+
+    A relative path starts from the folder of the file that holds this setting. The map is read at once.
+    """
+    obstacles: bool = False
+    """Whether racks or walls block most long links. It is for teams without a `site_map`, and harms on open sites."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -574,6 +585,16 @@ def has_surveyed_beacons(settings: Mapping[str, Any]) -> bool:
     return sum(place is not None for place in settings.get("beacons", {}).values()) >= 2
 
 
+def site_map_of(configuration: Configuration) -> OccupancyMap | None:
+    """Return the map that the setting ``site_map`` has read."""
+    return to_map(configuration.site_map)
+
+
+def expects_obstacles(configuration: Configuration) -> bool:
+    """Return whether the site has a map, or is declared to have obstacles."""
+    return configuration.obstacles or configuration.site_map is not None
+
+
 def roles_of(configuration: Configuration) -> dict[str, str | None]:
     """Return the settings that name one robot of the team, by their dotted names."""
     return {"maneuvers.leader": configuration.maneuvers.leader, "reference": configuration.reference}
@@ -634,8 +655,7 @@ def load(path: str | Path) -> Mapping[str, Any]:
         return {}
     if not isinstance(data, dict):
         raise ConfigurationError(f"{path}: must be a mapping of settings, got {type(data).__name__}")
-    settings: Mapping[str, Any] = coerced(data, Configuration)
-    return settings
+    return with_map_beside(coerced(data, Configuration), Path(path))
 
 
 def load_members(path: Path | None) -> dict[str, Any]:
@@ -673,6 +693,8 @@ def _sections() -> dict[str, Any]:
 
 
 def _convert(value: Any, hint: Any, name: str) -> Any:
+    if name == "site_map":
+        return to_map(value)
     if isinstance(hint, type) and dataclasses.is_dataclass(hint) and isinstance(value, hint | Mapping):
         return hint(**typed(hint, value if isinstance(value, Mapping) else vars(value), f"{name}."))
     if name in NAMED_SECTIONS and value is None:

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "dgorl/links/nlos.hpp"
-#include "dgorl/tracking/clutter.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 
 namespace dgorl {
 namespace {
@@ -142,7 +142,8 @@ class Correction {
         gap_(std::max(z.stamp - mixture.links[number_].stamp, 1e-3)),
         parked_(std::min(parked_time(mixture, z, mixture.links[number_]), gap_)),
         aged_(gap_ - (1.0 - statistics_.parked_aging) * parked_),
-        decays_{decay_of(statistics_.short_shadowing_m), decay_of(statistics_.long_shadowing_m)} {
+        decays_{decay_of(statistics_.short_shadowing_m), decay_of(statistics_.long_shadowing_m)},
+        obstacles_(follow_obstacles(mixture, z, mixture.links[number_], is_late() ? 0.0 : gap_ - parked_)) {
     const std::size_t size = mixture.best().gaussian.size();
     parents_.reserve(mixture.hypotheses.size());
     gains_.resize((mixture.hypotheses.size() + 1) * size);
@@ -152,11 +153,14 @@ class Correction {
       const int offset = mixture.links[number_].offset;
       parent.expected.residual -= h.gaussian.value(offset);
       parent.expected.row.add(offset, 1.0);
+      if (model_.site) expect_excess(mixture, h, model_, obstacles_.present, parent.expected);
       h.gaussian.times(parent.expected.row, parent.gain);
       parent.of_poses = std::max(parent.expected.row.dot(parent.gain), 0.0);
       test_link(h, parent);
     }
     mixture.links[number_].length = length_;
+    mixture.links[number_].obstacles = obstacles_.present;
+    mixture.links[number_].obstacle_variance = obstacles_.variance;
   }
 
   // Returns whether a range is too short for a pose that awaits confirmation. Among parked robots, the
@@ -198,6 +202,11 @@ class Correction {
   };
 
   bool is_parked() const { return parked_ == gap_; }
+  bool is_late() const { return mixture_.links[number_].stamp > z_.stamp; }
+
+  // The random part of the obstacles' excess belongs to the link's offset. A link without states counts it as
+  // a slow error instead, with this variance.
+  double stateless_excess() const { return state_ == kNoState ? obstacles_.variance : 0.0; }
 
   // Returns whether odometry carries the error across the link from one range to the next. The ranges then
   // cannot average out their linearization error. A tag's unknown motion renews that error instead.
@@ -215,7 +224,7 @@ class Correction {
   }
 
   double slow_error(const Hypothesis& h) const {
-    return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance;
+    return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance + stateless_excess();
   }
 
   Decay decay_of(double shadowing_m) const {
@@ -238,17 +247,27 @@ class Correction {
     return model_.link_offset + clutter_variance(*mixture_.model, h, length);
   }
 
+  void age_offset(Hypothesis& h, int offset) const {
+    const double kept = std::exp(-aged_ / statistics_.link_offset_time_s);
+    if (model_.site) {
+      const auto [factor, added] = obstacles_.fade_with(model_.link_offset, kept);
+      return h.gaussian.fade(offset, factor, added);
+    }
+    const double before = offset_variance(h, mixture_.links[number_].length);
+    const double now = offset_variance(h, length_);
+    h.gaussian.fade(offset, kept * std::sqrt(now / before), now * (1.0 - square(kept)));
+  }
+
   // Moves the link's error to the time of the measurement.
   void age_link(Hypothesis& h) const {
-    if (mixture_.links[number_].stamp > z_.stamp) return;
-    if (const int offset = mixture_.links[number_].offset; offset != kNoState) {
-      const double kept = std::exp(-aged_ / statistics_.link_offset_time_s);
-      const double before = offset_variance(h, mixture_.links[number_].length);
-      const double now = offset_variance(h, length_);
-      h.gaussian.fade(offset, kept * std::sqrt(now / before), now * (1.0 - square(kept)));
-    }
+    if (is_late()) return;
+    if (const int offset = mixture_.links[number_].offset; offset != kNoState) age_offset(h, offset);
     if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * aged_);
     const double kept = decay(h).kept;
+    if (model_.site && state_ == kNoState) {
+      const auto [factor, added] = obstacles_.fade_with(slow_error(h) - stateless_excess(), kept);
+      return set_error(h, factor, added);
+    }
     set_error(h, kept, slow_error(h) * (1.0 - square(kept)));
   }
 
@@ -256,8 +275,8 @@ class Correction {
   void test_link(Hypothesis& h, Parent& parent) const {
     const SourceBelief& belief = h.sources[z_.source];
     const Expectation& e = parent.expected;
-    const double unit =
-        std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) + z_.added_variance);
+    const double unit = std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) +
+                                  z_.added_variance + stateless_excess());
     const double onsets = change_rate(*mixture_.model, belief, false);
     const double blocked = std::min(onsets / (onsets + change_rate(*mixture_.model, belief, true)), 0.5);
     parent.unit = std::copysign(unit, e.per_metre);
@@ -393,6 +412,7 @@ class Correction {
       gain = parent.gain;
       innovation = parent.expected.residual;
       variance += decay(h).run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
+      variance += obstacles_.run * stateless_excess();
       variance = std::max(variance, parent.of_poses + b.noise);
     }
     // With Student's distribution, a large innovation also shows a large noise (Agamennoni et al., IEEE TSP
@@ -437,7 +457,7 @@ class Correction {
         std::min(square(b.innovation), square(statistics_.clipping_sigmas) * b.variance) - b.variance;
     if (b.is_blocked && is_parked()) return;
     belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
-    if (b.is_blocked || model_.slow == 0.0 || !mixture_.model->learns) return;
+    if (b.is_blocked || model_.slow == 0.0 || stateless_excess() > 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
     const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);
@@ -456,6 +476,7 @@ class Correction {
   const double parked_;    // the part of that time in which both ends were parked
   const double aged_;      // the time by which the link's errors have aged meanwhile
   const Decay decays_[2];  // with short and with long shadows
+  const LinkObstacles obstacles_;
   Recycled<Parent> parents_;
   Recycled<double> gains_;  // those of the parents, followed by room for that of one branch
 };

@@ -14,7 +14,7 @@ constexpr int kNoState = -1;
 
 // A linear function of a few states: one row of a sparse Jacobian.
 struct LinearForm {
-  static constexpr int kCapacity = 28;
+  static constexpr int kCapacity = 29;
   int size = 0;
   std::array<int, kCapacity> index;
   std::array<double, kCapacity> factor;

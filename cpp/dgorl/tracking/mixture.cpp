@@ -13,7 +13,7 @@ constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {
 constexpr std::size_t kLeastBudget = 2;
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
-// Among more members, the offsets of the links average out, and their states would be costly.
+// Among more members, the offsets of clear links average out, and their states would be costly.
 constexpr int kMaxMembersWithLinkOffsets = 8;
 constexpr double kSamePosition = 1e-3;  // Positions that differ by this variance [m^2] count as equal.
 // The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
@@ -179,12 +179,13 @@ int Mixture::find_link(const LinkKey& key) {
                            return link.state != kNoState;
                          }) < kMaxLinkStates;
   links.push_back({key, has_state ? best().gaussian.size() : kNoState});
-  const double offset =
-      has_state && size() <= kMaxMembersWithLinkOffsets ? model->sources[source].link_offset : 0.0;
+  const double offset = has_state ? model->sources[source].link_offset : 0.0;
+  const bool has_obstacles = has_state && model->sources[source].site;
+  const bool has_offset = has_obstacles || (offset > 0.0 && size() <= kMaxMembersWithLinkOffsets);
   for (Hypothesis& h : hypotheses) {
     h.links.emplace_back();
     if (has_state) h.gaussian.append(kNoState, 0.0, 0.0);
-    if (offset > 0.0) links.back().offset = h.gaussian.append(kNoState, 0.0, offset);
+    if (has_offset) links.back().offset = h.gaussian.append(kNoState, 0.0, offset);
   }
   return entry->second;
 }

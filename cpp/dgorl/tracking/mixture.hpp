@@ -86,6 +86,8 @@ struct TrackedLink {
   double stamp = -INFINITY;  // of its last measurement [s]
   double sigma = 0.0, height = 0.0;  // of that measurement
   double length = 0.0;               // at that time [m]
+  Obstacles obstacles = {};
+  double obstacle_variance = 0.0;  // of their excess [m^2]
 };
 
 // What one hypothesis knows about one link. Its error is a slow one while it is clear, and otherwise an
@@ -131,7 +133,7 @@ struct Choices {
   // The standard deviations in position and in heading are 2^level times those of the classes.
   std::array<int, 2> levels = {};
   bool has_long_shadows = false;  // selects the correlation distance of shadowing
-  bool is_cluttered = false;      // see clutter.hpp
+  bool is_cluttered = false;      // see obstacles.hpp
 
   bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
   int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }

@@ -2,9 +2,11 @@
 // estimator/sensors/statistics.py.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "dgorl/links/nlos.hpp"
+#include "dgorl/obstacles/site.hpp"
 #include "dgorl/se2.hpp"
 
 namespace dgorl {
@@ -74,9 +76,11 @@ struct SourceModel {
   double white, least_white;
   // The same for the variance of a link's slow error, which is zero if there is none.
   double slow, least_slow;
-  double link_offset;     // the variance of a link's drifting offset, beyond the offsets of its members
-  bool starts_cluttered;  // whether an earlier track has found clutter
-  double usual_slow;      // the slow variance of typical sensors, if the poses can hide a part of it
+  double link_offset;        // the variance of a link's drifting offset, beyond the offsets of its members
+  bool starts_cluttered;     // whether an earlier track has found clutter
+  double usual_slow;         // the slow variance of typical sensors, if the poses can hide a part of it
+  std::optional<Site> site;  // of ranges among mapped or declared obstacles
+  int obstacle_excess;  // the parameter by which the mean excess of an obstacle differs from the typical one
 };
 
 struct TrackerModel {

@@ -4,9 +4,9 @@
 #include <numeric>
 
 #include "dgorl/motion/relative.hpp"
-#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/observation.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 
 namespace dgorl {
 namespace {

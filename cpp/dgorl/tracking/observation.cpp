@@ -3,7 +3,7 @@
 #include <Eigen/Cholesky>
 #include <algorithm>
 
-#include "dgorl/tracking/clutter.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 
 namespace dgorl {
 namespace {
@@ -165,7 +165,8 @@ SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const Sens
 
 void activate_parameters(Mixture& mixture, const Observation& z) {
   const SourceModel& source = mixture.model->sources[z.source];
-  for (const int parameter : {source.shift, source.gain, source.delay}) mixture.activate(parameter);
+  for (const int parameter : {source.shift, source.gain, source.delay, source.obstacle_excess})
+    mixture.activate(parameter);
   for (const SensorPlace* end : {&z.a, &z.b}) {
     const TrackedMember& member = mixture.members[end->member];
     if (end == &z.a || source.has_pair_offsets) mixture.activate(member.offsets[z.source]);

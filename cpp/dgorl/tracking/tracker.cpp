@@ -5,10 +5,10 @@
 
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/solver/covariance.hpp"
-#include "dgorl/tracking/clutter.hpp"
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/fixes.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/splitting.hpp"

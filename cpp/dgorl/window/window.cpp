@@ -1,6 +1,7 @@
 #include "dgorl/window/window.hpp"
 
 #include <algorithm>
+#include <map>
 #include <stdexcept>
 #include <utility>
 
@@ -277,7 +278,35 @@ Measurements Window::read(std::size_t number) const {
     out.sigma.back() =
         std::sqrt(square(out.sigma.back()) + square(slope) * (square(first.sigma) + square(second.sigma)));
   }
+  if (component->site && source.type == FactorType::kRange) discount_obstacles(source, out);
   return out;
+}
+
+// Subtracts the expected excess from each range. A graph has no states for the rest of the excess, so its
+// variance counts once for each range that shares it.
+void Window::discount_obstacles(const Source& source, Measurements& ranges) const {
+  const KnownSite& site = *component->site;
+  const auto locate = [&](const Ends& ends, std::size_t k) {
+    return Pose(initial[ends.pose[k]].data()).transform(ends.at[k].head<2>());
+  };
+  const ObstacleStatistics& statistics = site.model.statistics;
+  const double longest_run =
+      site.is_located && site.model.map ? statistics.longest_run : statistics.longest_searched_run;
+  std::map<std::pair<int, int>, double> last_stamps;
+  for (std::size_t k = 0; k < ranges.stamp.size(); ++k) {
+    const double planar =
+        std::sqrt(std::max(square(source.unit * ranges.value[k]) - square(ranges.height[k]), 0.0));
+    const Obstacles obstacles = site.is_located ? site.model.between(locate(ranges.a, k), locate(ranges.b, k))
+                                                : site.model.along(planar);
+    const std::pair<int, int> pair = std::minmax(owners_[ranges.a.pose[k]], owners_[ranges.b.pose[k]]);
+    double& last_stamp = last_stamps.try_emplace(pair, ranges.stamp[k]).first->second;
+    const double gap = ranges.stamp[k] - std::exchange(last_stamp, ranges.stamp[k]);
+    const double speed = ranges.a.twist[k].head<2>().norm() + ranges.b.twist[k].head<2>().norm();
+    const double run = std::min(count_sharing(obstacles, speed * gap), longest_run);
+    const double sigma = std::sqrt(run * site.model.variance_behind(obstacles, site.excess));
+    ranges.value[k] -= site.excess.mean * obstacles.count / source.unit;
+    ranges.sigma[k] = std::hypot(ranges.sigma[k], sigma / source.unit);
+  }
 }
 
 std::int64_t Window::index(std::int64_t member, std::int64_t keyframe) const {

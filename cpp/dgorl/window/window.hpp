@@ -8,6 +8,7 @@
 
 #include "dgorl/graph/graph.hpp"
 #include "dgorl/motion/accident.hpp"
+#include "dgorl/obstacles/site.hpp"
 #include "dgorl/store/heights.hpp"
 #include "dgorl/store/table.hpp"
 
@@ -88,6 +89,13 @@ struct Fix {
       0.0;  // of each coordinate of the antenna [m]; zero if the source is not calibrated online
 };
 
+// What a factor graph knows about the obstacles.
+struct KnownSite {
+  Site model;
+  ObstacleExcess excess;
+  bool is_located;  // whether the members' poses are estimates in the world frame, and not mere guesses
+};
+
 // The inputs of a sliding window. `world` is true if the component is also localized in the world frame.
 // `rssi_at_1m` [dBm] and `exponent` are the path-loss model.
 struct Component {
@@ -100,6 +108,7 @@ struct Component {
   std::vector<Fix> fixes = {};
   std::vector<Radio> radios = {};     // sorted by name
   std::vector<RowKey> left_out = {};  // sorted measurements that tests have rejected
+  std::optional<KnownSite> site = {};
 
   // Returns the index of a radio, or -1.
   int find_radio(const std::string& name) const {
@@ -201,6 +210,7 @@ struct Window {
   void copy_unread(double low);
   std::vector<Row> select(const Source& source, double low) const;
   Measurements read(std::size_t number) const;
+  void discount_obstacles(const Source& source, Measurements& ranges) const;
   void add_link(std::size_t number, double limit);
 
   double limit_;

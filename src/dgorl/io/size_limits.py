@@ -58,6 +58,8 @@ TERRAIN_CELLS = Limit(16_000_000, "terrain grid cells")
 """The limit on the cells of an elevation map, whether simulated or read from a file."""
 MAP_CELLS = Limit(100_000_000, "cells of an occupancy map")
 """The limit on the image of a site map. That is 500 m by 500 m at a resolution of 5 cm."""
+STORED_MAP_BYTES = Limit(2 * 1_048_576, "bytes of a compressed occupancy map")
+"""The limit on the map that the estimator uses, because a journal holds it for each run."""
 
 LINE_BYTES = Limit(1_048_576, "bytes in one line")
 """The limit on the length of one line in a text file or a JSON stream."""

@@ -225,6 +225,8 @@ copyreg.pickle(MappingProxyType, lambda view: (read_only, (dict(view),)))  # Thi
 
 def as_dict(value: Any) -> Any:
     """Convert a configuration to plain dictionaries, lists and scalars, for YAML and JSON."""
+    if hasattr(value, "as_data"):  # An occupancy map has its own stored form.
+        return value.as_data()
     if dataclasses.is_dataclass(value):
         return {f.name: as_dict(getattr(value, f.name)) for f in dataclasses.fields(value)}
     if isinstance(value, Mapping):

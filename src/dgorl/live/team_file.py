@@ -31,6 +31,7 @@ from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
+from dgorl.occupancy.setting import with_map_beside
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings
 from dgorl.sensing.corrections import corrected_names
@@ -97,6 +98,7 @@ class TeamFile:
 
         The hash depends only on the file: settings that the file omits count as the defaults of the second 0.1.0.
         New keys and changed defaults therefore never split a team. The ``transport`` section is not included.
+        Neither is the site map, so that a team keeps working while a new map reaches its robots.
         """
         return self._hash(DEFAULTS_1FB5A3D)
 
@@ -122,12 +124,14 @@ class TeamFile:
         )
 
     def _hash(self, defaults: Settings) -> bytes:
+        settings = supplied_settings(self.configuration)
+        settings.pop("site_map", None)
         agreed = {
             "team": self.team,
             "robots": None if self.insecure else dict(self.robots),
             "names": sorted(self.robots),
             "substep": self.substep,
-            "configuration": overlay(defaults, supplied_settings(self.configuration)),
+            "configuration": overlay(defaults, settings),
             "starts": {robot: [start.stamp, *start.pose] for robot, start in self.starts.items()},
         }
         return blake2b(json.dumps(agreed, sort_keys=True).encode(), digest_size=HASH_BYTES).digest()
@@ -240,7 +244,7 @@ class _Reader:
     def _configuration(self, robots: Mapping[str, object]) -> Configuration:
         changes = {key: self.data[key] for key in SETTINGS if key in self.data}
         try:
-            configuration = merge(Configuration(), coerced(changes, Configuration), "")
+            configuration = merge(Configuration(), with_map_beside(coerced(changes, Configuration), self.path), "")
         except ConfigurationError as error:
             what = str(error).removeprefix(": ")
             named = next((word for word in what.replace("`", " ").split() if word in self.lines), "")

@@ -12,6 +12,8 @@ from dgorl.io.output_files import atomic_file, check_new
 from dgorl.logs.team_yaml import TeamYaml, team_text
 from dgorl.logs.writer import csv_line, measurement_tables
 from dgorl.measurements import Measurement
+from dgorl.occupancy.files import MAP_FILES, write_map
+from dgorl.occupancy.setting import to_map
 
 _REMEDY = "choose another path for the log"
 
@@ -34,6 +36,8 @@ class FolderAppender:
             path.mkdir(parents=True, exist_ok=True)
             with (path / "team.yaml").open("x", encoding="utf-8") as file:
                 file.write(self._written_team)
+            if (site_map := to_map(team.configuration.get("site_map"))) is not None:
+                write_map(site_map, path)
 
     def add(self, measurements: Sequence[Measurement], *, replace: bool = False) -> None:
         """Add measurements to their tables. With ``replace``, the earlier rows of these tables are dropped.
@@ -73,6 +77,8 @@ class FolderAppender:
         """Remove what the constructor has created. Call this only if no measurement was added."""
         with suppress(OSError):
             (self._path / "team.yaml").unlink()
+            for name in MAP_FILES if self.team.configuration.get("site_map") else ():
+                (self._path / name).unlink()
             for folder in self._created:
                 folder.rmdir()
 

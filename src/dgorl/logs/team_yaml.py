@@ -10,28 +10,31 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import FIX_SETTINGS, Configuration, merge, suggest_setting, tags_in
+from dgorl.configuration import FIX_SETTINGS, SITE_SETTINGS, Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
 from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, valid_name
-from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8
+from dgorl.occupancy.files import MAP_FILE
+from dgorl.occupancy.setting import to_map, with_map_beside
+from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8, is_newer_than_0_9
 from dgorl.sensing.kinds import KINDS
 
-FORMAT_VERSION = 4
+FORMAT_VERSION = 5
 """The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
 
 A log gets the oldest version that can hold it. Version 2 added tags, measured positions, ``carried``, ``reference`` and
 the sensor settings that release 0.4.0 lacks. Version 3 added fixes with their settings, and ``motion.stays_when_off``.
-Version 4 added an operator's pose.
+Version 4 added an operator's pose, and version 5 the settings ``site_map`` and ``obstacles``.
 """
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
     *("motion", "odometry", "devices", "corrections", "reference"),
     *FIX_SETTINGS,
+    *SITE_SETTINGS,
 )
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "carried", "start", "start_stamp", *SECTIONS)
@@ -111,6 +114,8 @@ def read_team(path: Path) -> TeamYaml:
 
 
 def _format_version(team: TeamYaml) -> int:
+    if is_newer_than_0_9(team.configuration):
+        return 5
     if team.has_operator_poses or is_newer_than_0_8(team.configuration):
         return 4
     if team.has_fixes or is_newer_than_0_7(team.configuration):
@@ -120,7 +125,10 @@ def _format_version(team: TeamYaml) -> int:
 
 
 def team_text(team: TeamYaml) -> str:
-    """Return the YAML text of a team, from which :func:`read_team` restores the same team."""
+    """Return the YAML text of a team, from which :func:`read_team` restores the same team.
+
+    The caller must write the team's site map into the same folder.
+    """
     version = _format_version(team)
     data: dict[str, Any] = {"version": version} if version > 1 else {}
     if team.robots:
@@ -136,6 +144,8 @@ def team_text(team: TeamYaml) -> str:
         everyone = set(team.start_stamp) == set(team.start or {})
         data["start_stamp"] = stamps.pop() if len(stamps) == 1 and everyone else dict(team.start_stamp)
     data |= as_dict(dict(team.configuration))
+    if data.get("site_map"):
+        data["site_map"] = MAP_FILE
     return yaml_text(data)
 
 
@@ -268,8 +278,10 @@ class _Reader:
         written = {key: self._data[key] for key in SECTIONS if key in self._data}
         if isinstance(beacons := written.get("beacons"), dict) and (problem := BEACONS.problem(len(beacons))):
             raise self._error("beacons", f"{problem}; list only the beacons that are in this log")
-        configuration: dict[str, Any] = coerced(written, Configuration)
+        configuration = with_map_beside(coerced(written, Configuration), self._path)
         try:
+            if "site_map" in configuration:  # The log holds the map itself, so that every conversion keeps it.
+                configuration["site_map"] = to_map(configuration["site_map"])
             merge(Configuration(), configuration, "")
         except ConfigurationError as error:
             what = str(error).removeprefix(": ")

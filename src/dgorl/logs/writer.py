@@ -24,6 +24,8 @@ from dgorl.measurements import (
     YawRate,
     valid_name,
 )
+from dgorl.occupancy.files import write_map
+from dgorl.occupancy.setting import to_map
 from dgorl.sensing.fixes import LARGEST_HEADING
 from dgorl.sensing.kinds import KINDS, Kind, base_class, is_operator_pose, is_position, values_of
 
@@ -48,12 +50,15 @@ def write_folder(log: Log, path: str | Path, comment: str = "") -> None:
     """
     path = Path(path)
     team, tables = _team(log, path), dict(_tables(log, path))
+    site_map = to_map(log.configuration.get("site_map"))
     with output_folder(path, "log", planned=["team.yaml", *FILES]) as staging:
         (staging / "team.yaml").write_text((f"# {comment}\n" if comment else "") + team_text(team), encoding="utf-8")
         for name, (header, rows) in tables.items():
             with (staging / name).open("w", encoding="utf-8", newline="\n") as file:
                 file.write(f"{header}\n")
                 file.writelines(map(csv_line, rows))
+        if site_map is not None:
+            write_map(site_map, staging)
         if log.terrain is not None:
             (staging / "terrain.npz").write_bytes(terrain_bytes(log.terrain))
 

@@ -20,6 +20,7 @@ from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
+from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.runtime.blas import one_blas_thread
@@ -118,6 +119,8 @@ def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | N
         known.append(evidence)
     if not known:
         return None
+    if EXCESS in replay.parameters:  # A graph cannot tell the mean excess from its random part.
+        held.append(EXCESS)
     # The tracker models the slow errors of a link, so a pair keeps the offset of the replay.
     found = estimate_parameters(known, priors.configuration, priors.provenance)
     return replay.marginal(sorted(set(held))).completed_by(found)

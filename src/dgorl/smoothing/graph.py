@@ -165,7 +165,7 @@ class GraphBuilder:
         nearby = self._links[bisect_left(self._links, low, key=_stamp) : bisect_right(self._links, limit, key=_stamp)]
         links = (*(link for link in nearby if _is_covered(link, paths)), *self._link_fixes(paths))
         priors = _weak_priors(paths, is_tied=is_held or any(link.reference == WORLD_KEY for link in links))
-        window = assemble(view, Component(sequences, priors, links), low, limit, None)
+        window = assemble(view, Component(sequences, priors, links), low, limit, None, is_located=self.group.has_world)
         starts = {piece: window.index(piece.key, s.first) for piece, s in paths.items()}
         rows = {piece: slice(start, start + len(paths[piece].poses)) for piece, start in starts.items()}
         return Graph(view, window, rows, {piece: s.first for piece, s in paths.items()})

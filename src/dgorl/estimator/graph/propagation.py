@@ -151,7 +151,7 @@ def team_state(view: MeasurementView, component: Component, low: float, now: flo
 
     Raises Undetermined if the graph leaves a pose undetermined.
     """
-    window = assemble(view, component, low, now, None)
+    window = assemble(view, component, low, now, None, is_located=component.has_world)
     solution = _optimize_for_update(view.configuration, window, window.newest)
     return propagate_team(window, now, solution)
 

@@ -22,6 +22,8 @@ from dgorl.estimator.graph.component import Component, Prior
 from dgorl.estimator.optimization.native import KERNELS
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import MODELS
+from dgorl.estimator.sensors.obstacles import build_site
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import MOTION, count_stationary_steps
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -109,16 +111,22 @@ class Window:
         return offset + keyframe - first
 
 
-def assemble(view: MeasurementView, component: Component, low: float, limit: float, pin: int | None) -> Window:
+def assemble(
+    view: MeasurementView, component: Component, low: float, limit: float, pin: int | None, *, is_located: bool = False
+) -> Window:
     """Build the factor graph of a component for the sliding window from ``low`` to ``limit`` seconds.
 
     If the component is not tied to the world frame, one robot's pose at the keyframe ``pin`` is held fixed.
+    ``is_located`` is as in :func:`load_into_core`.
     """
-    return window_of(view, component, load_into_core(view, component).window(low, limit), pin)
+    return window_of(view, component, load_into_core(view, component, is_located=is_located).window(low, limit), pin)
 
 
-def load_into_core(view: MeasurementView, component: Component) -> _core.Component:
+def load_into_core(view: MeasurementView, component: Component, *, is_located: bool = False) -> _core.Component:
     """Load a component's poses, heights, relative poses and calibration into the C++ core.
+
+    If the component ``is_located``, its poses are estimates in the world frame, and the site map gives the obstacles on
+    each link. Otherwise the measured ranges give them, so that all hypotheses of a search have the same graph.
 
     The result is valid until the store accepts heights or rebuilds its segments.
     """
@@ -140,6 +148,8 @@ def load_into_core(view: MeasurementView, component: Component) -> _core.Compone
         core.add_measurements(
             view.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
         )
+    if (site := build_site(configuration, STATISTICS.obstacles)) is not None:
+        core.set_site(site, *sensors.calibration.obstacle_excess(), is_located)
     core.leave_out(sensors.left_out.since(start).rows)
     number = {WORLD_KEY: -1} | {key: k for k, key in enumerate(keys)}
     for link in sorted(component.links, key=lambda link: (link.stamp_robot, link.reference, link.robot, link.pose.x)):

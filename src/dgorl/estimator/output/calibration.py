@@ -12,7 +12,9 @@ from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.calibration.tuning import CALIBRATION
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import PARAMETERS
+from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.sensors.odometry import declared_type
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.sensing.kinds import BY_NAME
 
 
@@ -22,7 +24,11 @@ def calibration_of(checkpoint: Checkpoint, configuration: Configuration) -> Team
     radio = configuration.radio
     if not known.parameters and not checkpoint.noise:
         return None
-    configured = {"rssi_at_1m": radio.rssi_at_1m_dbm, "path_loss_exponent": radio.path_loss_exponent}
+    configured = {
+        "rssi_at_1m": radio.rssi_at_1m_dbm,
+        "path_loss_exponent": radio.path_loss_exponent,
+        EXCESS.name: STATISTICS.obstacles.excess_m,
+    }
     estimated = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < inf]
     names = [parameter.name for parameter in estimated]
     values = known.values_of(estimated)

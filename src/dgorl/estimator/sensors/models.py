@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration, Radio, supplied_names
-from dgorl.estimator.sensors import bearing, gyro, odometry, rssi
+from dgorl.estimator.sensors import bearing, gyro, obstacles, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
@@ -31,7 +31,9 @@ from dgorl.se2 import Array
 from dgorl.sensing.kinds import BY_NAME
 
 PARAMETERS: Mapping[str, ParameterModel] = {
-    name: model for sensor in (odometry, gyro, ranging, rssi, bearing) for name, model in sensor.PARAMETERS.items()
+    name: model
+    for sensor in (odometry, gyro, ranging, rssi, bearing, obstacles)
+    for name, model in sensor.PARAMETERS.items()
 }
 """The model of every calibration parameter, by name."""
 
@@ -46,6 +48,9 @@ SHARED: Mapping[str, tuple[str, str, str]] = {
     "rssi": ("rssi_at_1m", "path_loss_exponent", ""),
 }
 """The parameters that all measurements of one kind share, where they exist: an offset, a gain and a delay."""
+
+OF_TEAM = frozenset({obstacles.EXCESS.name}.union(*SHARED.values()))
+"""The names of all parameters that belong to no robot."""
 
 CORRELATIONS: Mapping[str, tuple[str, float]] = {
     "spot_turn_scale": ("turn_scale", odometry.TURN_SCALE_CORRELATION),
@@ -242,6 +247,13 @@ class Calibration(Deferring):
         tens = -10.0 * np.log10(rssi.USUAL_DISTANCES_M)
         return float(np.sqrt(np.max(covariance[0, 0] + 2 * tens * covariance[0, 1] + tens**2 * covariance[1, 1])))
 
+    def obstacle_excess(self) -> tuple[float, float]:
+        """Return the mean excess of one obstacle in meters, and the variance of that estimate."""
+        typical = STATISTICS.obstacles
+        if (k := self._index.get(obstacles.EXCESS)) is None:
+            return typical.excess_m, typical.excess_sigma_m**2
+        return typical.excess_m + float(self.values[k]), float(self.covariance[k, k])
+
     def radio(self, configured: Radio) -> Radio:
         """Return the radio settings with the estimated path-loss model."""
         exponent = configured.path_loss_exponent + self.value("path_loss_exponent")
@@ -267,7 +279,7 @@ class Learned(NamedTuple):
         estimate = self.estimate
         rows = zip(estimate.parameters, estimate.values.tolist(), estimate.covariance.diagonal().tolist(), strict=True)
         if robot == TEAM:
-            own = (row for row in rows if any(row[0].name in names for names in SHARED.values()))
+            own = (row for row in rows if row[0].name in OF_TEAM)
         else:
             own = (row for row in rows if row[0].robots == (robot,))
         return {parameter: (mean, variance) for parameter, mean, variance in own if parameter.name not in _VOLATILE}

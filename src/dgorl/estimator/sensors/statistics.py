@@ -337,6 +337,35 @@ class FilterStatistics:
 
 
 @dataclass(frozen=True)
+class ObstacleStatistics:
+    """What racks and walls do to ranges. ``cpp/dgorl/obstacles/site.hpp`` describes the model."""
+
+    excess_m: float = 0.2  # measured
+    excess_sigma_m: float = 0.12  # chosen
+    """The prior of a site's mean excess of one obstacle. In a real hall, each loaded rack adds 0.22 to 0.25 m."""
+    mapped_spread: float = 2.0  # measured
+    """The variance of one obstacle's excess, divided by its squared mean. Those racks have 1.8 to 2.6."""
+    mapped_travel_m: float = 3.0  # chosen
+    """The excess decorrelates while both ends of its link together travel this far."""
+    blur_m: float = 0.15  # chosen
+    """The σ by which the rays scatter around each antenna, for errors of the map and of the poses."""
+    largest_sigma_m: float = 3.0  # chosen
+    """A world position that is less certain could lie in another aisle, so the map does not apply to it."""
+    learning_sigma_m: float = 0.5  # chosen
+    """Only world positions that are this certain show the mean excess."""
+    clear_length_m: float = 3.0  # chosen
+    spacing_m: float = 6.0  # chosen
+    """Without a map, a link is clear up to the first length, and then meets an obstacle once in the second."""
+    unmapped_spread: float = 2.0  # chosen
+    unmapped_travel_m: float = 12.0  # chosen
+    """The spread and the travel without a map. They include the error of the number of obstacles."""
+    longest_run: float = 100.0  # chosen
+    """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
+    longest_searched_run: float = 4.0  # chosen
+    """That limit in a graph that cannot use a map. The search needs the changes of a range, which the excess keeps."""
+
+
+@dataclass(frozen=True)
 class TrackerStatistics:
     """Everything that the tracker assumes about robots and sensors that it has not seen yet."""
 
@@ -347,6 +376,7 @@ class TrackerStatistics:
     """The odds of the noise of these classes with the turn scale of skidding, which straight driving does not show."""
     sensors: SensorPriors = SensorPriors()
     filter: FilterStatistics = FilterStatistics()
+    obstacles: ObstacleStatistics = ObstacleStatistics()
 
     shared_share: float = 0.5  # chosen
     shared_mounting_share: float = 0.96  # chosen

@@ -16,8 +16,18 @@ from dgorl import _core
 from dgorl.configuration import ANTENNA_MARK, Configuration, supplied_names
 from dgorl.estimator.calibration.priors import find_provenance, typical_rssi_noise
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.sensors.models import GYRO_PARAMETERS, ODOMETRY_PARAMETERS, OFFSETS, SHARED, Calibration, Parameter
+from dgorl.estimator.optimization.residuals import MODELS
+from dgorl.estimator.sensors.models import (
+    GYRO_PARAMETERS,
+    ODOMETRY_PARAMETERS,
+    OF_TEAM,
+    OFFSETS,
+    SHARED,
+    Calibration,
+    Parameter,
+)
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.obstacles import EXCESS, build_site
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.store.segments import SegmentKey
@@ -54,6 +64,8 @@ class CoreSource(NamedTuple):
     link_offset: float
     starts_cluttered: bool = False
     usual_slow: float = 0.0
+    site: _core.Site | None = None
+    obstacle_excess: int = -1
 
 
 class Role(NamedTuple):
@@ -153,8 +165,7 @@ class TrackerModel:
         names = {parameter.name for parameter in known} | set(ODOMETRY_PARAMETERS) - set(GYRO_PARAMETERS)
         new = self._find_new(known, [p for p in self.priors if p.name in names and robots >= set(p.robots)])
         index = {parameter: k for k, parameter in enumerate((*known, *new))}
-        shared = {name for each in SHARED.values() for name in each}
-        own = [p for p in index if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in shared]
+        own = [p for p in index if (p.robots and p.name not in _PAIR_OFFSETS) or p.name in OF_TEAM]
         for name in sorted(_PAIR_OFFSETS):
             ends = sorted(p.robots[0] for p in index if p.name == name and p.robots)
             own += [Parameter(name, pair) for pair in combinations(ends, 2) if not self.beacons >= set(pair)]
@@ -213,6 +224,8 @@ def build_model(
     team = TeamPriors(statistics, configuration, circumstances, robots, beacons)
     has_parameters = configuration.calibration and len(robots) <= GRAPH.max_joint_segments and not is_alone
     priors = team.parameters() if has_parameters else {}
+    if configuration.calibration and not is_alone:
+        priors |= team.site_parameters()
     index = {p: k for k, p in enumerate(priors)}
     numbers = {robot: k for k, robot in enumerate(robots)}
     parameters = [
@@ -265,7 +278,12 @@ def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int
     is_cluttered = has_offset and known is not None and known.clutter > 0.0
     noise = _guess_noise(team, kind, known)
     usual_slow = team.statistics.slow_range_error_m**2 if kind.name == "range" else 0.0
-    return CoreSource(shift, gain, delay, is_paired, can_be_blocked, *noise, offset, is_cluttered, usual_slow)
+    source = CoreSource(shift, gain, delay, is_paired, can_be_blocked, *noise, offset, is_cluttered, usual_slow)
+    model = MODELS[kind.name]
+    site = build_site(team.configuration, team.statistics.obstacles)
+    if site is None or model is None or model.factor != "range":
+        return source
+    return source._replace(starts_cluttered=False, site=site, obstacle_excess=index.get(EXCESS, -1))
 
 
 def _guess_noise(team: TeamPriors, kind: Kind, known: Noise | None) -> tuple[float, float, float, float]:

@@ -20,7 +20,7 @@ from functools import cached_property
 from math import hypot, log, sqrt
 from typing import NamedTuple
 
-from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
+from dgorl.configuration import Configuration, DeclaredType, Motion, expects_obstacles, supplied_names
 from dgorl.estimator.calibration.priors import DECLARED_SHARE, Provenance
 from dgorl.estimator.sensors.models import (
     CORRELATIONS,
@@ -30,6 +30,7 @@ from dgorl.estimator.sensors.models import (
     group_of,
     supplied_groups,
 )
+from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_class, spread_of, supplied_sigma
 from dgorl.estimator.sensors.statistics import OdometryClass, TrackerStatistics
@@ -130,8 +131,15 @@ class TeamPriors:
         ]
 
     def parameters(self) -> dict[Parameter, ClassPriors]:
-        """Return the priors of all parameters, parents first."""
+        """Return the priors of all parameters of the sensors, parents first."""
         return dict((*self._odometry_priors(), *self._sensor_priors()))
+
+    def site_parameters(self) -> dict[Parameter, ClassPriors]:
+        """Return the prior of the excess of an obstacle, if the site has any."""
+        if not expects_obstacles(self.configuration):
+            return {}
+        prior = Prior(self._spread(EXCESS.name).shared ** 2)
+        return {EXCESS: ClassPriors(None, (prior,) * len(self.probabilities))}
 
     def tag_offset_variance(self) -> float:
         """Return the prior variance of the range offset between a robot and a tag."""
@@ -205,7 +213,7 @@ class TeamPriors:
     def _sensor_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
         statistics = self.statistics
         everyone = (*self.robots, *sorted(self.beacons))
-        for name in (name for name in PARAMETERS if name not in _BY_CLASS):
+        for name in (name for name in PARAMETERS if name not in (*_BY_CLASS, EXCESS.name)):
             shared, own, pair = self._spread(name)
             widths = self._widths(name)
             shared /= 2 if pair else 1  # A pair gets the shared part from both of its robots.

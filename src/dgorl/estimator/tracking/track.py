@@ -130,7 +130,9 @@ class Track:
             return self._loaded[inputs]
         recent = Component(clip(self.paths, floor((self.stamp - TRACKING.edge_age_s) * KEYFRAMES_PER_SECOND)))
         labeled = view.leaving_out(self.left_out.adding(self.labels.rows))
-        loaded = load_into_core(labeled, replace(recent, links=links_within(recent, links)))
+        loaded = load_into_core(
+            labeled, replace(recent, links=links_within(recent, links)), is_located=recent.has_world
+        )
         members = {key.robot: k for k, key in enumerate(recent.segments) if not key.beacon}
         tags = view.configuration.tags
         bearings = view.given.bearings

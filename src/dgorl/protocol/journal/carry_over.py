@@ -9,6 +9,7 @@ import msgspec
 
 from dgorl.configuration import ANTENNA_MARK
 from dgorl.estimator.saved.state import OutdatedFixes, SavedState
+from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.protocol.journal.schema import Run
 from dgorl.protocol.releases import Settings
 
@@ -35,9 +36,19 @@ def carry_over(saved: Run | None, run: Run) -> SavedState | None:
     )
     if _select_sensors(old, replaced) != _select_sensors(new, replaced):  # A calibration is relative to the settings.
         state = replace(state, calibration={}, noise={}, has_other_sensors=True)
+    if old.get("site_map") != new.get("site_map"):  # Another map counts the obstacles differently.
+        state = _without_obstacle_excess(state)
     if any(old.get(name) != new.get(name) for name in _OF_SITE) or not set(run.starts) <= set(saved.starts):
         state = replace(state, components=())
     return _follow_survey(state, old, new)
+
+
+def _without_obstacle_excess(state: SavedState) -> SavedState:
+    calibration = {
+        owner: {name: moments for name, moments in own.items() if name != EXCESS.name}
+        for owner, own in state.calibration.items()
+    }
+    return replace(state, calibration=calibration)
 
 
 def _follow_survey(state: SavedState, old: Settings, new: Settings) -> SavedState:

@@ -15,7 +15,7 @@ from dgorl.protocol.bundles.envelope import stated_version
 from dgorl.protocol.bundles.wire import FIX_VERSION, OPERATOR_VERSION
 from dgorl.protocol.journal.schema import (
     FIXES_VERSION,
-    NEWEST_VERSION,
+    OPERATOR_POSE_VERSION,
     THINNED,
     VERSION,
     Kind,
@@ -124,7 +124,7 @@ class Entries:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
         numbers = [self.number(sealed) for sealed in accepted]
         if is_thinned:
-            self.raise_version(NEWEST_VERSION)
+            self.raise_version(OPERATOR_POSE_VERSION)
             numbers.append(THINNED)
         body = msgspec.msgpack.encode(numbers)
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
@@ -238,7 +238,7 @@ def version_for_bundle(data: bytes) -> int:
     """Return the format version that a journal needs to hold a signed bundle."""
     stated = stated_version(data)
     if stated == OPERATOR_VERSION:
-        return NEWEST_VERSION
+        return OPERATOR_POSE_VERSION
     return FIXES_VERSION if stated == FIX_VERSION else VERSION
 
 

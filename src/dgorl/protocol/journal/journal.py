@@ -32,6 +32,7 @@ from dgorl.protocol.journal.schema import (
     GATEWAY_VERSION,
     LARGEST_BUNDLE,
     NEWEST_VERSION,
+    OPERATOR_POSE_VERSION,
     TAGS_VERSION,
     VERSION,
     JournalError,
@@ -39,7 +40,7 @@ from dgorl.protocol.journal.schema import (
     SensorRecord,
     hexadecimal,
 )
-from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8
+from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8, is_newer_than_0_9
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -153,6 +154,8 @@ class Journal:
             if is_newer_than_0_7(settings):
                 version = FIXES_VERSION
             if is_newer_than_0_8(settings):
+                version = OPERATOR_POSE_VERSION
+            if is_newer_than_0_9(settings):
                 version = NEWEST_VERSION
             keys = roster.public_keys
             journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version, keys=keys)
@@ -413,7 +416,7 @@ def _record(item: Entry | _Tick) -> Record:
 def _version_for(record: Record) -> int:
     if isinstance(record, PendingBundle):
         return version_for_bundle(record.entry.data)
-    return NEWEST_VERSION if record.is_thinned else VERSION
+    return OPERATOR_POSE_VERSION if record.is_thinned else VERSION
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:

@@ -42,8 +42,10 @@ GATEWAY_VERSION = 4
 """The version of a journal of a team in which a tag or a gateway runs an agent."""
 FIXES_VERSION = 5
 """The version of a journal with a setting or a bundle format that release 0.7.0 lacks."""
-NEWEST_VERSION = 6
+OPERATOR_POSE_VERSION = 6
 """The version of a journal with a thinned update, or with a setting or a bundle format that release 0.8.0 lacks."""
+NEWEST_VERSION = 7
+"""The version of a journal with a site map, or with another setting that release 0.9.0 lacks."""
 
 THINNED = 0
 """Among the entry numbers of an update, this says that its bundles were thinned."""

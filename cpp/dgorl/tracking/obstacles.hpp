@@ -1,3 +1,6 @@
+// The obstacles that the tracker expects on a link. On a site with a map or with declared obstacles, they
+// follow obstacles/site.hpp. On any other site, the tracker can only suspect clutter.
+//
 // Clutter is many thin obstacles, such as rows of racks. Each adds too little to a range for its onset to
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale
 // of all ranges, and a part that wanders from link to link, which reveals the clutter.
@@ -7,9 +10,31 @@
 // links that look blocked is no measure of the risk, because a misled tracker sees few of them.
 #pragma once
 
-#include "dgorl/tracking/mixture.hpp"
+#include "dgorl/tracking/observation.hpp"
 
 namespace dgorl {
+
+// The obstacles on the link of one range under the best hypothesis, and their change since its last range.
+struct LinkObstacles {
+  Obstacles present = {};
+  // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
+  // both.
+  double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;
+  double run = 1.0;  // how many successive ranges share that part
+
+  // A state holds the sum of that part and of another error, which has a constant variance and keeps a share
+  // of itself. Returns the factor on that state, and the variance that it gains.
+  std::pair<double, double> fade_with(double other_variance, double other_kept) const;
+};
+
+// The link's ends have been `moving` for so long [s] since its last range. Without a site, there are no
+// obstacles.
+LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, const TrackedLink& link,
+                               double moving);
+
+// Adds the mean excess of some obstacles to what a hypothesis expects of a range from a source with a site.
+void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
+                   const Obstacles& obstacles, Expectation& expected);
 
 // Returns the mean share by which clutter lengthens the ranges under a hypothesis.
 inline double clutter_excess(const TrackerModel& model, const Hypothesis& h) {

@@ -1,0 +1,50 @@
+// Bindings of the model of obstacles.
+#include <nanobind/ndarray.h>
+#include <nanobind/stl/array.h>
+#include <nanobind/stl/shared_ptr.h>
+
+#include "arguments.hpp"
+#include "dgorl/obstacles/site.hpp"
+
+using namespace nb::literals;
+
+namespace dgorl::bindings {
+namespace {
+
+using GridCells = nb::ndarray<const std::uint8_t, nb::ndim<2>, nb::c_contig, nb::device::cpu>;
+
+void make_grid(ObstacleGrid* self, const GridCells& cells, double resolution, std::array<double, 3> origin) {
+  if (cells.size() == 0 || cells.size() > INT32_MAX)
+    throw std::invalid_argument("cells: must be neither empty nor huge");
+  if (!(resolution > 0.0)) throw std::invalid_argument("resolution: must be positive");
+  const auto rows = static_cast<int>(cells.shape(0));
+  const auto columns = static_cast<int>(cells.shape(1));
+  new (self) ObstacleGrid(cells.data(), rows, columns, resolution, Pose(origin.data()));
+}
+
+nb::object count_on_lines(const ObstacleGrid& grid, nb::handle lines) {
+  const RowArgument<4> given("lines", lines);
+  std::vector<std::int64_t> counts;
+  for (nb::ssize_t k = 0; k < given.rows(); ++k)
+    counts.push_back(grid.count_between(Vector2(given.data() + 4 * k), Vector2(given.data() + 4 * k + 2)));
+  return to_numpy(counts);
+}
+
+void make_site(Site* self, nb::handle statistics, std::shared_ptr<ObstacleGrid> map) {
+  Site site{{}, std::move(map)};
+#define DGORL_READ(name) site.statistics.name = nb::cast<double>(statistics.attr(#name));
+  DGORL_OBSTACLE_STATISTICS(DGORL_READ)
+#undef DGORL_READ
+  new (self) Site(std::move(site));
+}
+
+}  // namespace
+
+void bind_obstacles(nb::module_& m) {
+  nb::class_<ObstacleGrid>(m, "ObstacleGrid")
+      .def("__init__", &make_grid, "cells"_a, "resolution"_a, "origin"_a)
+      .def("count", &count_on_lines, "lines"_a);
+  nb::class_<Site>(m, "Site").def("__init__", &make_site, "statistics"_a, "map"_a.none());
+}
+
+}  // namespace dgorl::bindings

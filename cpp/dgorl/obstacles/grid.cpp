@@ -1,0 +1,118 @@
+#include "dgorl/obstacles/grid.hpp"
+
+#include <algorithm>
+#include <queue>
+#include <utility>
+
+namespace dgorl {
+namespace {
+
+// A signal passes around a thing that fits into a square of this side [m], such as a table's leg. That is
+// about the radius of the first Fresnel zone of a UWB link of 8 m.
+constexpr double kLargestSpeck = 0.3;
+// A shorter gap [m] lies within one obstacle. A lidar draws walls twice, and with ragged faces.
+constexpr double kLeastGap = 0.3;
+
+// Returns the shares of a line at which it enters and leaves the box from zero to `size`.
+std::pair<double, double> clip_to_box(const Vector2& start, const Vector2& line, const Vector2& size) {
+  double enters = 0.0;
+  double leaves = 1.0;
+  for (int axis = 0; axis < 2; ++axis) {
+    if (line[axis] == 0.0) {
+      if (start[axis] < 0.0 || start[axis] >= size[axis]) return {1.0, 0.0};
+      continue;
+    }
+    const double at_zero = -start[axis] / line[axis];
+    const double at_size = (size[axis] - start[axis]) / line[axis];
+    enters = std::max(enters, std::min(at_zero, at_size));
+    leaves = std::min(leaves, std::max(at_zero, at_size));
+  }
+  return {enters, leaves};
+}
+
+// One axis of a walk through all cells on a line (Amanatides and Woo, Eurographics 1987).
+struct AxisWalk {
+  int cell, step;
+  double next, period;  // the share of the line at which the next cell begins, and that of one cell
+
+  AxisWalk(double start, double line, double enters, int size)
+      : cell(static_cast<int>(std::clamp(start + enters * line, 0.0, size - 1.0))),
+        step(line > 0.0 ? 1 : -1),
+        next(line == 0.0 ? INFINITY : (cell + (line > 0.0) - start) / line),
+        period(std::abs(1.0 / line)) {}
+
+  // Enters the next cell, and returns the share of the line at which it begins.
+  double advance() {
+    cell += step;
+    return std::exchange(next, next + period);
+  }
+};
+
+}  // namespace
+
+ObstacleGrid::ObstacleGrid(const std::uint8_t* cells, int rows, int columns, double resolution,
+                           const Pose& origin)
+    : rows_(rows),
+      columns_(columns),
+      resolution_(resolution),
+      origin_(origin),
+      is_solid_(cells, cells + index(0, rows)) {
+  remove_specks();
+}
+
+void ObstacleGrid::remove_specks() {
+  using Cell = Eigen::Array2i;
+  const double largest = kLargestSpeck / resolution_ + 1e-6;
+  std::vector<bool> is_unvisited = is_solid_;
+  std::queue<Cell> frontier;
+  const auto visit = [&](int x, int y) {
+    if (!contains(x, y) || !is_unvisited[index(x, y)]) return;
+    is_unvisited[index(x, y)] = false;
+    frontier.emplace(x, y);
+  };
+  // Visits all cells that are connected to one, and returns them if they form a speck.
+  const auto find_speck = [&](const Cell& first) {
+    std::vector<Cell> speck;
+    Cell low = first;
+    Cell high = first;
+    for (visit(first.x(), first.y()); !frontier.empty(); frontier.pop()) {
+      const Cell cell = frontier.front();
+      low = low.min(cell);
+      high = high.max(cell);
+      speck.push_back(cell);
+      if ((high - low).maxCoeff() + 1 > largest) speck.clear();
+      for (int dy = -1; dy <= 1; ++dy)
+        for (int dx = -1; dx <= 1; ++dx) visit(cell.x() + dx, cell.y() + dy);
+    }
+    return speck;
+  };
+  for (int y = 0; y < rows_; ++y)
+    for (int x = 0; x < columns_; ++x)
+      if (is_unvisited[index(x, y)])
+        for (const Cell& cell : find_speck({x, y})) is_solid_[index(cell.x(), cell.y())] = false;
+}
+
+int ObstacleGrid::count_between(const Vector2& from, const Vector2& to) const {
+  const Vector2 start = origin_.unrotate(from - origin_.position()) / resolution_;
+  const Vector2 line = origin_.unrotate(to - from) / resolution_;
+  if (!start.allFinite() || !line.allFinite()) return 0;
+  const auto [enters, leaves] = clip_to_box(start, line, Vector2(columns_, rows_));
+  if (enters >= leaves) return 0;
+  const double least_gap = kLeastGap / (to - from).norm();
+  AxisWalk x(start.x(), line.x(), enters, columns_);
+  AxisWalk y(start.y(), line.y(), enters, rows_);
+  const bool starts_inside = enters == 0.0 && is_solid_[index(x.cell, y.cell)];
+  int count = 0;
+  double solid_until = -INFINITY;
+  for (double share = enters; share < leaves && contains(x.cell, y.cell);) {
+    if (is_solid_[index(x.cell, y.cell)]) {
+      count += share - solid_until > least_gap;
+      solid_until = std::min(x.next, y.next);
+    }
+    share = x.next < y.next ? x.advance() : y.advance();
+  }
+  const bool ends_inside = solid_until >= 1.0;
+  return std::max(count - starts_inside - ends_inside, 0);
+}
+
+}  // namespace dgorl

@@ -1,0 +1,63 @@
+// The model of standing obstacles, which the tracker and all factor graphs share.
+//
+// Each of the n obstacles on a link lengthens its range by a random excess. The mean excess of one obstacle
+// is a calibration parameter of the site. The rest changes with the travel of the link's ends, and not with
+// time. A map gives n if the world positions of both ends are known. Otherwise n follows from the link's
+// length.
+#pragma once
+
+#include <memory>
+
+#include "dgorl/obstacles/grid.hpp"
+
+namespace dgorl {
+
+// The fields of the Python class ObstacleStatistics that the core reads. That class explains them.
+// clang-format off
+#define DGORL_OBSTACLE_STATISTICS(X) \
+  X(excess_m) X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) X(learning_sigma_m) \
+  X(clear_length_m) X(spacing_m) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
+  X(longest_searched_run)
+// clang-format on
+
+struct ObstacleStatistics {
+#define DGORL_DECLARE(name) double name;
+  DGORL_OBSTACLE_STATISTICS(DGORL_DECLARE)
+#undef DGORL_DECLARE
+};
+
+// The obstacles on one link.
+struct Obstacles {
+  double count = 0.0;   // their expected number
+  double spread = 0.0;  // the variance of their excess, in units of the squared mean excess of one
+  double travel = 1.0;  // The excess decorrelates while both ends together travel this far [m].
+  bool is_mapped = false;
+  // Whether the link may teach the mean excess. Errors of a regressor bias its slope toward zero. The
+  // variance of every excess would shrink with that slope, so the estimate would never recover.
+  bool shows_excess = false;
+};
+
+// An estimate of the mean excess of one obstacle [m], with its variance.
+struct ObstacleExcess {
+  double mean = 0.0, variance = 0.0;
+};
+
+struct Site {
+  ObstacleStatistics statistics;
+  std::shared_ptr<const ObstacleGrid> map;  // null if the obstacles are only declared
+
+  // Returns the obstacles on a link of which only the length [m] is known.
+  Obstacles along(double length) const;
+  // Returns those between two world positions. The less certain one has the root mean square error `sigma`
+  // [m].
+  Obstacles between(const Vector2& a, const Vector2& b, double sigma = 0.0) const;
+  // Returns the variance [m^2] of the random part of their excess.
+  double variance_behind(const Obstacles& obstacles, const ObstacleExcess& excess) const;
+};
+
+// Returns how many successive ranges share one excess, if the link's ends `travel` so far [m] between two.
+inline double count_sharing(const Obstacles& obstacles, double travel) {
+  return 1.0 / std::tanh(0.5 * travel / obstacles.travel);
+}
+
+}  // namespace dgorl

@@ -1,0 +1,21 @@
+"""The obstacles of a site, and their calibration parameter. ``cpp/dgorl/obstacles/site.hpp`` holds the model."""
+
+from __future__ import annotations
+
+from dgorl import _core
+from dgorl.configuration import Configuration, expects_obstacles, site_map_of
+from dgorl.estimator.sensors.parameter import Parameter, ParameterModel
+from dgorl.estimator.sensors.statistics import ObstacleStatistics
+
+EXCESS = Parameter("obstacle_excess", ())
+"""The mean excess of one obstacle in meters, beyond the typical one."""
+
+PARAMETERS = {EXCESS.name: ParameterModel()}
+
+
+def build_site(configuration: Configuration, statistics: ObstacleStatistics) -> _core.Site | None:
+    """Return the core's model of the obstacles, or None if the settings neither map nor declare any."""
+    if not expects_obstacles(configuration):
+        return None
+    site_map = site_map_of(configuration)
+    return _core.Site(statistics, None if site_map is None else site_map.obstacles)
