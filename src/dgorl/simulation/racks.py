@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
 from dgorl.se2 import Array
 from dgorl.simulation.scenario import Scenario
 
@@ -13,6 +14,9 @@ RACK_SIZE = (0.55, 0.3)
 """Length and width of a rack, as fractions of the aisle spacing. Robots stay 0.3 spacings from a rack's center."""
 DENSITY = (0.5, 1.5)
 """Smallest and largest factor by which a rack's load scales its effect."""
+MAP_RESOLUTION_M = 0.05
+MAP_SIDE_CELLS = 4000
+"""The map of a site that would need more cells on each side gets a coarser resolution."""
 
 
 @dataclass(frozen=True)
@@ -61,6 +65,18 @@ def _place_rows(scenario: Scenario) -> tuple[Rack, ...]:
         center = np.array([row + 1, scenario.aisles / 2]) * scenario.spacing
         racks.append(Rack(center - half, center + half, random.uniform(*DENSITY)))
     return tuple(racks)
+
+
+def map_racks(scenario: Scenario) -> OccupancyMap:
+    """Return the occupancy map of the racks in the world frame."""
+    side_m = max(scenario.area, scenario.aisles * scenario.spacing)
+    resolution = max(MAP_RESOLUTION_M, side_m / MAP_SIDE_CELLS)
+    side = max(round(side_m / resolution), 1)
+    cells = np.full((side, side), FREE, np.uint8)
+    for rack in place_racks(scenario):
+        (left, bottom), (right, top) = np.rint(np.array([rack.low, rack.high]) / resolution).astype(int)
+        cells[bottom:top, left:right] = OCCUPIED
+    return OccupancyMap.from_cells(cells, resolution, (0.0, 0.0, 0.0))
 
 
 def obstruction(scenario: Scenario, ends: Array) -> Array:

@@ -22,6 +22,7 @@ from dgorl.simulation.gyro import yaw_rates
 from dgorl.simulation.links import radio_of
 from dgorl.simulation.odometry import odometry
 from dgorl.simulation.people import wander
+from dgorl.simulation.racks import map_racks
 from dgorl.simulation.scenario import START_SIGMA, Scenario
 from dgorl.simulation.sensors import relative_poses, scalar_measurements, tag_ranges
 from dgorl.simulation.shifts import off_times
@@ -133,6 +134,8 @@ def _configuration(scenario: Scenario) -> dict[str, Any]:
     types |= dict.fromkeys(scenario.tags, "none")
     declared |= {"odometry": types} if types else {}
     declared |= _exact_calibration(scenario)
+    if scenario.declare_map:
+        declared["site_map"] = map_racks(scenario)
     if scenario.route == "road" and (top_speed := ROAD_SPEED_MARGIN * scenario.speed) > Motion.maximum_speed:
         declared["motion"] = {**declared.get("motion", {}), "maximum_speed": top_speed}
     if "rssi" not in scenario.sensors or not scenario.declare_radio:

@@ -14,12 +14,14 @@ from dgorl.errors import OutputError
 from dgorl.io.output_files import CHOOSE_ANOTHER, check_output, output_folder, own_files, unused_path
 from dgorl.logs.log import Log
 from dgorl.logs.writer import FILES, write_folder
+from dgorl.occupancy.files import MAP_FILES, write_map
+from dgorl.occupancy.grid import OccupancyMap
 
 SIMULATED = "Simulated by dgorl, which may replace this log with another."
 """The comment in the first line of a simulated log's team.yaml."""
 
 _OUTPUT_NAME = "simulated log"
-_LOG_FILES = ("team.yaml", *FILES)
+_LOG_FILES = ("team.yaml", *FILES, *MAP_FILES)
 _SIMULATED_TEAM = re.compile(r"robots: \[r1,\s+r2(,\s+r\d+)*\]\nstart:\n.*^start_stamp: 0\.0$", re.DOTALL | re.M)
 """Matches the team.yaml of simulated logs from releases that did not mark them with a comment."""
 
@@ -29,14 +31,17 @@ def check_replaceable(folder: Path) -> None:
     _files_to_move_aside(folder)
 
 
-def save_simulated(log: Log, folder: Path) -> Path | None:
+def save_simulated(log: Log, folder: Path, site_map: OccupancyMap | None = None) -> Path | None:
     """Write a simulated log. Return the folder to which an earlier log was moved, or None if nothing was moved.
 
+    The ``site_map`` is written even if the log does not declare it.
     Raises OutputError if ``folder`` holds a recording or unrelated files, or if writing fails.
     """
     old_files, backup = _files_to_move_aside(folder), None
     with output_folder(folder, _OUTPUT_NAME) as staging:
         write_folder(log, staging, SIMULATED)
+        if site_map is not None:
+            write_map(site_map, staging)
         if old_files:
             target = folder.resolve()
             backup = unused_path(target.with_name(f"{target.name}-old"))

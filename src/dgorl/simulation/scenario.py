@@ -45,6 +45,7 @@ _PREREQUISITES = {
     "rack_excess": "racks",
     "rack_reach": "racks",
     "rack_spread": "racks",
+    "declare_map": "racks",
     "switched_off": "break_time",
     "breaks": "break_time",
     "range_slow_distance": "range_slow_sigma",
@@ -217,6 +218,8 @@ class Scenario:
     """Add slow range errors that are as large and as correlated as those of recorded UWB radios."""
     rack_spread: float = 0.0
     """Standard deviation of a rack's excess from place to place, in meters. Measured racks have 0.4 around 0.24."""
+    declare_map: bool = False
+    """Whether the log gives the estimator the occupancy map of its racks, as the setting `site_map`."""
 
     def __post_init__(self) -> None:
         typed(Scenario, vars(self))

@@ -89,4 +89,4 @@ def main(options: Options) -> None:
         session = replace(session, initial="unknown", title=title, obstacles=racks)
     run_session(session, as_json=options.json)
     if options.log is None:
-        write_simulated(log, log.path)
+        write_simulated(log, log.path, replace(WAREHOUSE, seed=options.seed))

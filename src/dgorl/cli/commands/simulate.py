@@ -17,6 +17,7 @@ from tyro.conf import OmitArgPrefixes, arg
 from dgorl.cli.terminal import describe_team, print_line, terminal
 from dgorl.io.text import json_line, printable
 from dgorl.logs.log import Log
+from dgorl.simulation.racks import map_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import SIMULATED, check_replaceable, save_simulated
 from dgorl.simulation.scenario import Scenario
@@ -39,7 +40,7 @@ def main(options: Options) -> None:
     """Simulate the scenario and write its log."""
     check_replaceable(options.out)
     log = simulate(options.scenario)
-    write_simulated(log, options.out)
+    write_simulated(log, options.out, options.scenario)
     count = len(log.measurements)
     if options.json:
         print(json_line({"log": str(options.out), "robots": list(log.robots), "measurements": count}))
@@ -48,9 +49,9 @@ def main(options: Options) -> None:
         print(printable(f"{options.out}: {team}, {count} measurements"))
 
 
-def write_simulated(log: Log, folder: Path) -> None:
+def write_simulated(log: Log, folder: Path, scenario: Scenario) -> None:
     """Save a simulated log, and tell the user if an earlier log had to be moved away."""
-    backup = save_simulated(log, folder)
+    backup = save_simulated(log, folder, map_racks(scenario) if scenario.racks else None)
     if backup is not None:
         message = f"The log in {folder} was edited or comes from an earlier release, so it was moved to {backup}."
         print_line(terminal(stderr=True), message)
