@@ -74,7 +74,8 @@ class EstimationOptions:
     """Address on which --live listens. The default allows only this machine. Other machines also need the token in the
     printed address."""
     site_map: File = None
-    """Nav2's YAML file of an occupancy map, which the report and --live draw under the robots in the world frame."""
+    """Nav2's YAML file of an occupancy map, which the report and --live draw under the robots in the world frame. It
+    only draws. Without it, they draw the map of the setting `site_map`, which the estimator uses."""
     no_report: bool = False
     """Skip the figures and report.html."""
     json: bool = False

@@ -16,7 +16,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.comparison.baselines.estimators import OURS
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration, merge, site_map_of
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
@@ -47,10 +47,11 @@ from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log, measured_in
 from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.measurements import Fix
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
 from dgorl.plotting.page.html import write_report
-from dgorl.plotting.page.site_map import SiteMap
+from dgorl.plotting.page.site_map import SiteMap, draw_configured_map
 from dgorl.replay import Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
@@ -226,10 +227,11 @@ def write_html_report(
     errors: Console,
     losses: Losses = (),
     site_map: SiteMap | None = None,
+    used_map: OccupancyMap | None = None,
 ) -> None:
     """Write report.html into the folder. Without Bokeh, print how to install it."""
     try:
-        write_report(records, summary, folder / REPORT, losses, site_map)
+        write_report(records, summary, folder / REPORT, losses, site_map, used_map)
     except MissingExtraError as error:
         print_line(errors, str(error))
 
@@ -279,7 +281,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             records = with_tag_readings(records, shown_log.measurements, corrected)
         if session.estimator in OURS:
             about |= _explain_poor_results(session, log, records, configuration)
-        if session.site_map and not has_world_frame(records):
+        if (session.site_map or configuration.site_map) and not has_world_frame(records):
             print_line(errors, UNUSED_SITE_MAP)
         with show_activity("writing results", errors):
             summary = output.write(
@@ -288,7 +290,14 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             if session.with_report:
                 figures = draw_figures(records, configuration, folder, errors)
                 shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
-                write_html_report(records, shown_summary, folder, errors, site_map=session.site_map)
+                write_html_report(
+                    records,
+                    shown_summary,
+                    folder,
+                    errors,
+                    site_map=session.site_map,
+                    used_map=site_map_of(configuration),
+                )
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 
@@ -337,7 +346,8 @@ def _with_live_view(ticks: Replay, session: Session) -> AbstractContextManager[I
 
     anchors = {name: at for name, at in session.configuration().beacons.items() if at is not None}
     robots = session.log.robots or session.log.tags
-    return serve_replay(ticks, session.log.path.name, robots, session.live, anchors, session.site_map)
+    site_map = session.site_map or draw_configured_map(session.configuration())
+    return serve_replay(ticks, session.log.path.name, robots, session.live, anchors, site_map)
 
 
 def _with_progress(ticks: Iterable[Tick], count: int, errors: Console) -> Iterator[Tick]:

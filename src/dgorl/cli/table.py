@@ -13,6 +13,7 @@ from rich.text import Text
 from dgorl.cli.terminal import describe_team, plain_text, print_line
 from dgorl.configuration import tags_in
 from dgorl.evaluation.links import blocked_share, describe_blocked_ranges, describe_outlier_links
+from dgorl.evaluation.obstacles import describe_excess
 from dgorl.evaluation.sensors import (
     CALIBRATE,
     describe_late_ranges,
@@ -115,7 +116,9 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     if not has_wrong_scale:  # One wrong odometry scale makes the sensors of the whole team look noisy.
         yield from describe_odometry(summary.get("odometry", {}))
         yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
-        yield from (as_sentences(what, advice) for what, advice in describe_blocked_ranges(blocked_share(links)))
+        blocked = describe_blocked_ranges(blocked_share(links), summary.get("configuration"))
+        yield from (as_sentences(what, advice) for what, advice in blocked)
+    yield from describe_excess(calibration)
     yield from (f"{line}." for line in describe_outlier_links(links))
     if wrong := summary.get("wrong_settings"):
         yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."

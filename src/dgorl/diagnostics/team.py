@@ -16,6 +16,7 @@ from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.report import describe_lateness
+from dgorl.live.telemetry.site_maps import SHARE_ONE_MAP, describe_different_maps, identify_map
 from dgorl.live.telemetry.snapshot import clocks_ahead
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
@@ -112,6 +113,8 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
         what = f"network participants whose names are not valid robot names: {nameless}"
         yield problem(AREA, what, "check which machines are on this network")
     yield from _files(heard)
+    if different := describe_different_maps(heard.watch.site_maps(heard.now), identify_map(team.configuration)):
+        yield problem(AREA, different, SHARE_ONE_MAP)
     for robot in there:
         yield from _message_problems(heard, robots[robot])
         yield from _own_reports(heard, robots[robot])

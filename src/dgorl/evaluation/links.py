@@ -126,10 +126,11 @@ def blocked_share(rows: Iterable[Mapping[str, Any]]) -> float:
     return float(blocked / (blocked + used)) if blocked + used >= MIN_MEASUREMENTS else 0.0
 
 
-def describe_blocked_ranges(share: float) -> list[tuple[str, str]]:
+def describe_blocked_ranges(share: float, settings: Mapping[str, Any] | None = None) -> list[tuple[str, str]]:
     """Return an observation and advice if a notable share of the ranges was recognized as blocked.
 
-    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too.
+    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too. The advice depends
+    on what the ``settings`` already say about the site.
     """
     if share <= OBSTRUCTED_SHARE:
         return []
@@ -138,7 +139,15 @@ def describe_blocked_ranges(share: float) -> list[tuple[str, str]]:
     if share < HARMFUL_BLOCKED_SHARE:
         what += ", and the true share can be several times as high"
         risk = f"if a third are blocked, {risk}"
-    return [(what, f"{risk}; give the radios line of sight")]
+    return [(what, f"{risk}; give the radios line of sight, or {_suggest_site_setting(settings or {})}")]
+
+
+def _suggest_site_setting(settings: Mapping[str, Any]) -> str:
+    if settings.get("site_map"):
+        return "check that the site map shows all racks and walls"
+    if settings.get("obstacles"):
+        return "set `site_map` to the site's occupancy map"
+    return "among racks and walls, set `site_map` to the site's occupancy map, and without one, `obstacles: true`"
 
 
 def describe_left_out(rows: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -20,7 +20,7 @@ import msgspec
 import numpy as np
 
 import dgorl
-from dgorl.configuration import Configuration, find_removals, overlay, supplied_settings
+from dgorl.configuration import Configuration, find_removals, overlay, site_map_of, supplied_settings
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.evaluation.exchanges import summarize_exchanges
@@ -34,6 +34,7 @@ from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.evaluation.world_scores import find_lone_truth, score_world_poses
 from dgorl.io.text import as_dict
 from dgorl.logs.convert.tum import tum_stem
+from dgorl.occupancy.setting import with_map_path
 from dgorl.runtime.resources import peak_rss_mb
 from dgorl.se2 import Array
 
@@ -106,8 +107,8 @@ def write(
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},
-        "configuration": as_dict(configuration),
-        "supplied_settings": overlay(supplied, removals),
+        "configuration": with_map_path(as_dict(configuration), site_map_of(configuration)),
+        "supplied_settings": with_map_path(overlay(supplied, removals), site_map_of(configuration)),
         "versions": versions(),
         **score_world_poses(records),
     }

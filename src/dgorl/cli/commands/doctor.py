@@ -24,7 +24,16 @@ from tyro.conf import Positional, arg
 from dgorl.cli.parsing import File, Folder, FromTime, TopicMap, UntilTime
 from dgorl.cli.reading import read
 from dgorl.cli.terminal import plain_text, print_line, terminal
-from dgorl.configuration import Configuration, find_removals, load, merge, overlay, supplied_settings, without_removals
+from dgorl.configuration import (
+    Configuration,
+    find_removals,
+    load,
+    merge,
+    overlay,
+    site_map_of,
+    supplied_settings,
+    without_removals,
+)
 from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
@@ -34,6 +43,7 @@ from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
 from dgorl.logs.time_span import crop, find_span
+from dgorl.occupancy.setting import with_map_path
 from dgorl.protocol.releases import Settings
 from dgorl.sensing.faults import FIX, RADIO
 
@@ -145,7 +155,7 @@ def _with_removals(settings: Settings, options: Options) -> Settings:
 
 def _as_written(configuration: Configuration) -> Settings:
     """Return the supplied settings, with the height of each surveyed beacon as its third coordinate."""
-    settings = supplied_settings(configuration)
+    settings = with_map_path(supplied_settings(configuration), site_map_of(configuration))
     for name, place in settings.get("beacons", {}).items():
         if place and isinstance(antenna := settings.get("antennas", {}).get(name), list) and not any(antenna[:2]):
             settings["beacons"][name] = [*place, *settings["antennas"].pop(name)[2:]]

@@ -33,6 +33,7 @@ from dgorl.cli.session import (
 )
 from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
+from dgorl.configuration import site_map_of
 from dgorl.errors import ConfigurationError, DgorlError, OutputError
 from dgorl.evaluation import output
 from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files, unrecorded_results
@@ -197,7 +198,15 @@ def _write_results(
                 draw_figures(
                     dataclasses.replace(aligned, calibrations=records.calibrations), fleet.configuration, folder, errors
                 )
-            write_html_report(records, summary, folder, errors, results.losses_of(fleet, reports), site_map)
+            write_html_report(
+                records,
+                summary,
+                folder,
+                errors,
+                results.losses_of(fleet, reports),
+                site_map,
+                site_map_of(fleet.configuration),
+            )
         _copy_agent_files(fleet.folder, folder / "live")
     return summary
 

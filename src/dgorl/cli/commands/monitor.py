@@ -26,7 +26,7 @@ from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
 from dgorl.io.text import json_line, nearest
 from dgorl.live.team_file import TeamFile
-from dgorl.plotting.page.site_map import read_site_map
+from dgorl.plotting.page.site_map import draw_configured_map, read_site_map
 
 
 @dataclass(frozen=True)
@@ -54,14 +54,15 @@ class Options:
     port: int = 0
     """Port for --browser. With 0, any free port is used."""
     site_map: File = None
-    """Nav2's YAML file of an occupancy map, which --browser draws under the robots in the world frame."""
+    """Nav2's YAML file of an occupancy map, which --browser draws under the robots in the world frame. The default
+    is the team file's `site_map`."""
     name: Annotated[str, arg(metavar="NAME")] = "monitor"
     """Name that replaces {robot} in the TLS paths of the team file."""
     json: bool = False
     """Print one JSON object instead of each table. It adds `reason_code`, `velocity`, `stalled`, `links`, `world_pose`,
     `wrong_fixes` and `silent_radios`, for which a custom transport needs the method `is_watched`. `stale_team_file` is
     true if all running agents share a team file that differs from the monitor's. `without_heading` lists the tags and
-    beacons."""
+    beacons. `site_maps` has the hash of each agent's site map, and `site_map` that of the monitor's."""
 
 
 def main(options: Options) -> None:
@@ -80,7 +81,7 @@ def main(options: Options) -> None:
         raise ConfigurationError(f"command line: --port must be from 0 to 65535, got {options.port}")
     if options.site_map is not None and not options.browser:
         raise ConfigurationError("command line: --site-map needs --browser, which draws it; add --browser")
-    site_map = None if options.site_map is None else read_site_map(options.site_map)
+    site_map = draw_configured_map(team.configuration) if options.site_map is None else read_site_map(options.site_map)
     with closing(Watcher(team, options.name)) as watcher:
         if options.browser:
             from dgorl.cli.browser import browse  # Bokeh is optional.

@@ -96,7 +96,7 @@ def try_repairs(
         setting = f"set `ranging.offset`, which is added to every range, to about {value:+g} m"
         advice = f"compare one range with a tape measure; then calibrate the antenna delay, or {setting}"
         remarks.append(warning(AREA, what, advice))
-    remarks += _describe_obstacles(search.fits if is_proved else search.unrepaired) if does_fit else ()
+    remarks += _describe_obstacles(search.fits if is_proved else search.unrepaired, configuration) if does_fit else ()
     starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
     if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
         what = f"the first minute of ranges contradicts the initial pose{'s' * (len(wrong) > 1)} of {', '.join(wrong)}"
@@ -223,16 +223,16 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     what = f"the ranges{f' of {culprit}' * bool(culprit)} do not fit the odometry, and no repair explains that"
     advice = (
         "check the encoders, the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna "
-        "positions, and let `dgorl calibrate` measure the noise"
+        "positions, and let `dgorl calibrate` measure the noise; among racks and walls, set `site_map` or `obstacles`"
     )
     yield Finding(AREA, Level.PROBLEM if grade is Grade.MISFIT else Level.WARNING, what, advice)
 
 
-def _describe_obstacles(fits: Sequence[Fit]) -> Iterator[Finding]:
+def _describe_obstacles(fits: Sequence[Fit], configuration: Configuration) -> Iterator[Finding]:
     """Report blocked ranges, which the tracker explains so well that they still fit the odometry."""
     shares = [1 - clear for fit in fits for clear in fit.clear_shares.values()]
     share = sum(shares) / max(len(shares), 1)
-    for what, advice in describe_blocked_ranges(share):
+    for what, advice in describe_blocked_ranges(share, vars(configuration)):
         yield (warning if share >= HARMFUL_BLOCKED_SHARE else note)(AREA, what, advice)
 
 

@@ -30,6 +30,7 @@ from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
 from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, with_lateness, world_position_of
+from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
@@ -577,6 +578,7 @@ class Agent:
                 team_pose=report.team_pose,
                 lateness=report.lateness,
                 is_overloaded=report.overloaded,
+                site_map=identify_map(self.team.configuration),
             )
             self.transport.send(DETAILS, details)
         self.transport.send(TELEMETRY, bulletin)

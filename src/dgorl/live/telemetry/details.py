@@ -6,6 +6,7 @@ more fields.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -18,6 +19,7 @@ from dgorl.ellipse import major_sigma
 from dgorl.estimate import LinkState, ReasonCode
 from dgorl.live.gossip.messages import Head
 from dgorl.live.telemetry.report import LATE_S, OwnPose, Peer
+from dgorl.live.telemetry.site_maps import NO_MAP
 from dgorl.live.telemetry.telemetry import LARGEST_TELEMETRY, NAMES, Small, Telemetry, check_head, to_small
 from dgorl.live.transport.transport import DETAILS
 from dgorl.measurements import LARGEST, WORLD, valid_name
@@ -34,8 +36,8 @@ class Details(Head, frozen=True):
     monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
     ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
     The states ``wrong_fix SINCE`` and ``world X Y THETA SIGMA`` carry numbers. The latter is the sender's own pose.
-    The sender adds ``overloaded`` and ``late SECONDS`` about itself. A gateway's name is not valid in a row, so these
-    two have the name ``agent``.
+    The sender adds ``overloaded``, ``late SECONDS`` and ``map HASH`` about itself. A gateway's name is not valid in a
+    row, so these have the name ``agent``.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -47,6 +49,7 @@ _CODES = {code.value: code for code in ReasonCode}
 _STALLED = "stalled"
 _SILENT = "silent"
 _AGENT = "agent"
+_MAP_ROW = re.compile(r"map ([0-9a-f]+)")
 _LATE = "late"
 _OVERLOADED = "overloaded"
 _WRONG_FIX = "wrong_fix"
@@ -65,6 +68,7 @@ def write_details(
     team_pose: OwnPose | None = None,
     lateness: float = 0.0,
     is_overloaded: bool = False,
+    site_map: str = NO_MAP,
 ) -> bytes:
     """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
 
@@ -72,6 +76,8 @@ def write_details(
     """
     rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in peers.items()]
     states = [(_AGENT, _OVERLOADED)] if is_overloaded else []
+    if site_map != NO_MAP:
+        states.append((_AGENT, f"map {site_map}"))
     if lateness > LATE_S:
         states.append((_AGENT, f"{_LATE} {lateness:.1f}"))
     states += [(name, state.value) for name, state in links.items()]
@@ -115,6 +121,7 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
     links = {name: _STATES[state] for name, state in details.links if state in _STATES}
     detailed = frozenset(name for name, _, _ in known)
     silent = frozenset(name for name, state in details.links if state == _SILENT)
+    maps = (found[1] for _, state in details.links if (found := _MAP_ROW.fullmatch(state)))
     return replace(
         bulletin,
         peers=peers,
@@ -126,6 +133,7 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
         world_pose=dict(_numbers_in(details, WORLD, 4)).get(bulletin.robot),
         lateness=max([0.0, *(seconds for _, (seconds,) in _numbers_in(details, _LATE, 1))]),
         overloaded=(_AGENT, _OVERLOADED) in details.links,
+        site_map=next(maps, NO_MAP),
     )
 
 

@@ -121,6 +121,11 @@ class Observer:
         bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
         return sorted({name for bulletin in bulletins for name in bulletin.silent_radios})
 
+    def site_maps(self, now: float) -> dict[str, str]:
+        """Return the hash of the site map that each running agent has last reported."""
+        bulletins = (each for seen in self.robots.values() if seen.live(now) for each in seen.recent_bulletins)
+        return {each.robot: each.site_map for each in bulletins if each.site_map is not None}
+
     def wrong_fixes(self, now: float) -> list[SensorFault]:
         """Return a fault for each robot whose fixes a running agent reports as wrong."""
         bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]

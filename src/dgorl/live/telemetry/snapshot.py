@@ -12,6 +12,7 @@ from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.report import Peer
+from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import Telemetry
 from dgorl.protocol.journal.schema import hexadecimal
 
@@ -36,6 +37,8 @@ def snapshot(
         "stale_team_file": observer.is_file_stale(team.accepted_hashes, now),
         "without_heading": sorted({*team.configuration.tags, *team.configuration.beacons}),
         "nameless": nameless or int(observer.nameless > 0),
+        "site_map": identify_map(team.configuration),
+        "site_maps": observer.site_maps(now),
     } | ({"anchors": anchors} if anchors else {})
 
 

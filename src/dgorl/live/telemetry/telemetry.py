@@ -128,6 +128,8 @@ class Telemetry:
     lateness: float = 0.0
     """The seconds by which the estimate was late when it was sent, or 0 if it was on time."""
     overloaded: bool = False
+    site_map: str | None = None
+    """The hash of the sender's site map or ``none``, unless the second message was lost."""
 
 
 class TelemetryWriter:

@@ -15,14 +15,16 @@ from dgorl.ellipse import major_sigma
 from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
+from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
 from dgorl.evaluation.records import PairRecord, Records, truth_at
-from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
+from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.frames import has_world_estimate, team_view
-from dgorl.plotting.page.site_map import SiteMap
+from dgorl.plotting.page.site_map import SiteMap, draw_site_map
 from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
 from dgorl.plotting.sensors import panel_labels, parameter_series
 from dgorl.plotting.style import OUTLIER_SIGMA, ROBOTS, STATUSES, colors_of, has_heading, on_dark
@@ -35,7 +37,9 @@ MAX_CANDIDATES = 5
 MAX_SERIES = 40
 """The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
-UNUSED_SITE_MAP = "Warning: the site map is not drawn, because nothing has a world pose; add fixes or surveyed anchors."
+UNUSED_SITE_MAP = (
+    "Warning: the site map is not drawn or used, because nothing has a world pose; add fixes or surveyed anchors."
+)
 STATUS_DIGITS = {status: str(digit) for digit, status in enumerate(Status)}
 
 Losses = Sequence[tuple[float, Sequence[tuple[str, str, float]]]]
@@ -45,12 +49,17 @@ Rows = NDArray[np.int64]
 
 
 def contents(
-    records: Records, summary: Mapping[str, Any], losses: Losses = (), site_map: SiteMap | None = None
+    records: Records,
+    summary: Mapping[str, Any],
+    losses: Losses = (),
+    site_map: SiteMap | None = None,
+    used_map: OccupancyMap | None = None,
 ) -> dict[str, Any]:
     """Return everything that the report shows, ready for JSON. ``summary`` is the content of summary.json.
 
     Times are in seconds since the first update. Live robots update at different times, so each robot's latest estimate
     is shown on a common time axis. Control characters in all text are escaped.
+    ``used_map`` is the estimator's map, which is drawn unless ``site_map`` gives another picture.
     """
     summary = {**summary, "stalls": find_stalls(records.between_robots())}
     in_graph = {robot for formation in records.formations for robot in formation.robots if robot != WORLD}
@@ -67,6 +76,10 @@ def contents(
     messages: dict[tuple[str, str], int] = {SILENCE_MESSAGE: 0}
     edges = records.links or [()] * len(records.formations)
     link_states: Sequence[Mapping[tuple[str, str], LinkState]] = records.link_states or [{}] * len(records.formations)
+    blocked = [set[tuple[str, str]]()] * len(records.formations)
+    if used_map is not None:
+        site_map = site_map or draw_site_map(used_map)
+        blocked = list(find_mapped_links(records, used_map))
     warnings = _list_warnings(summary)
     if site_map and not has_world_frame(records):
         warnings.append(UNUSED_SITE_MAP)
@@ -102,8 +115,8 @@ def contents(
         },
         "messages": sanitize(list(messages)),
         "checkpoints": [
-            _encode_checkpoint(formation, its_edges, states, robots, start)
-            for formation, its_edges, states in zip(records.formations, edges, link_states, strict=True)
+            _encode_checkpoint(*each, robots, start)
+            for each in zip(records.formations, edges, link_states, blocked, strict=True)
         ],
         "tag_links": _encode_tag_links(records.tag_readings, start),
         "losses": [{"t": round(stamp - start, 3), "links": links} for stamp, links in losses],
@@ -285,23 +298,23 @@ def _encode_checkpoint(
     formation: TeamFormation,
     edges: Sequence[Edge],
     states: Mapping[tuple[str, str], LinkState],
+    blocked: set[tuple[str, str]],
     robots: Sequence[str],
     start: float,
 ) -> dict[str, Any]:
     """Return, for the report, which robots measure each other at one checkpoint.
 
-    Each such pair becomes [robot index, robot index, line style].
+    Each such pair becomes [robot index, robot index, line style]. The site map has an obstacle on those ``blocked``.
     """
     by_pair: dict[tuple[str, str], list[Edge]] = {}
     for edge in edges:
         by_pair.setdefault(_sorted_pair(edge.a, edge.b), []).append(edge)
     pairs = sorted({*(_sorted_pair(link.a, link.b) for link in formation.edges), *states})
+    styles = {pair: _link_style(states.get(pair), by_pair.get(pair, [])) for pair in pairs}
+    styles |= {pair: "mapped" for pair in blocked if states.get(pair) in (LinkState.LINE_OF_SIGHT, LinkState.NLOS)}
     return {
         "t": round(formation.stamp - start, 3),
-        "links": [
-            [robots.index(a), robots.index(b), _link_style(states.get((a, b)), by_pair.get((a, b), []))]
-            for a, b in pairs
-        ],
+        "links": [[robots.index(a), robots.index(b), style] for (a, b), style in styles.items()],
         "moving": sum(link.kept for link in formation.edges),
         "rank": [formation.rank, formation.needed_rank],
     }
@@ -353,6 +366,8 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         shown = {", ".join(owners) or "team": _columns(table) for owners, table in sorted(series.items())[:MAX_SERIES]}
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
     notes = describe_odometry(find_usual_odometry(records.calibrations))
+    if records.calibrations:
+        notes = [*describe_excess(as_rows(records.calibrations[-1])), *notes]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,

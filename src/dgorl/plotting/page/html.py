@@ -13,6 +13,7 @@ from typing import Any
 
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.evaluation.records import Records
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.page.contents import Losses, contents
 from dgorl.plotting.page.site_map import SiteMap
 
@@ -21,7 +22,12 @@ BOKEH = "bokeh.min.js", "bokeh-api.min.js"
 
 
 def write_report(
-    records: Records, summary: Mapping[str, Any], path: Path, losses: Losses = (), site_map: SiteMap | None = None
+    records: Records,
+    summary: Mapping[str, Any],
+    path: Path,
+    losses: Losses = (),
+    site_map: SiteMap | None = None,
+    used_map: OccupancyMap | None = None,
 ) -> Path | None:
     """Write the report to ``path`` and return that path, or return None if the run has no updates.
 
@@ -31,7 +37,7 @@ def write_report(
     if not records.egos or not len(records.stamps):
         return None
     page = inline_assets("report.html", {name: (scripts / name).read_text(encoding="utf-8") for name in BOKEH})
-    shown = contents(records, summary, losses, site_map)
+    shown = contents(records, summary, losses, site_map, used_map)
     data = json.dumps(shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
     packed = b64encode(zlib.compress(data.encode(), 6)).decode()  # Base64 cannot contain a closing script tag.
     path.write_text(page.replace("{{data}}", packed), encoding="utf-8")

@@ -22,6 +22,7 @@ const LINK_STYLES = {
   consistent: { color: "link", symbol: "solid", label: "RSSI, bearing or pose link" },
   fits: { color: "link", symbol: "solid", label: "link that fits its tag" },
   nlos: { color: "warning", symbol: "dashed", label: "NLOS" },
+  mapped: { color: "mapped", symbol: "dashed", label: "blocked on the site map" },
   stale: { color: "ink", symbol: "dotted", label: "stale ranges" },
   outlier: { color: "bad", symbol: "solid", label: "residual above 3σ" },
   unused: { color: "unused", symbol: "dotted", label: "link not used" },
