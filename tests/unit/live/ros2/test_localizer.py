@@ -160,6 +160,14 @@ def test_the_covariance_grows_without_odometry_but_not_at_rest(robot: Robot) -> 
     assert robot.pose()[1] > 1.0
 
 
+def test_an_uncertain_heading_widens_the_covariance_sideways(robot: Robot) -> None:
+    robot.estimate(**located(3.0))
+    robot.drive(10.0 / SPEED)
+    covariance = np.reshape(robot.node.published["/amcl_pose"][-1]["pose"]["covariance"], (6, 6))
+    assert covariance[1, 1] >= UPPER[3] + 10.0**2 * UPPER[5]
+    assert covariance[1, 5] >= 10.0 * UPPER[5]
+
+
 def test_the_robot_stays_in_place_when_odom_is_reset_without_any_estimate(robot: Robot) -> None:
     robot.estimate(**located(3.0))
     robot.drive(4.0)
