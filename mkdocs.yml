@@ -77,6 +77,7 @@ nav:
       - how-to/operate-a-fleet.md
       - how-to/connect-radios.md
       - how-to/team-frame.md
+      - how-to/stop-a-lost-robot.md
       - how-to/smooth.md
       - how-to/calibrate.md
       - how-to/convert.md

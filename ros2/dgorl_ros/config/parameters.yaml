@@ -10,6 +10,7 @@
     team_tf: false
     team_frame: "" # team
     transform_tolerance: "" # seconds; two updates
+    max_sigma: "" # meters; no drive_permit
     peer_radius: 0.3 # meters
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second

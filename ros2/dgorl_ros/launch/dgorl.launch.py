@@ -24,6 +24,7 @@ OPTIONAL = {
     "team_frame": "The team frame (default: team, or map for a localizer).",
     "tf_topic": "The TF topic (default: /tf, or tf in the namespace for a localizer).",
     "transform_tolerance": "How many seconds ahead the transform to odom is dated.",
+    "max_sigma": "The largest standard deviation of the position at which a localizer permits driving, in meters.",
 }
 SWITCHES = {
     "localizer": "Take AMCL's place for Nav2 (true or false).",

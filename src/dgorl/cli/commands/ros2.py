@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal, Optional
 
@@ -78,6 +79,9 @@ class Options(RobotOptions):
     transform_tolerance: Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint="")] = None  # noqa: UP045
     """How far ahead the transform to odom is dated, from 0.05 to 5 (default: 1 with --localizer, and two updates with
     --team-tf)."""
+    max_sigma: Annotated[Optional[float], arg(metavar="METERS", help_behavior_hint="")] = None  # noqa: UP045
+    """With --localizer, the largest standard deviation of the position at which the robot may drive. Nav2's collision
+    monitor must have the topic drive_permit as a source (default: that topic is not published)."""
     peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
     """The radius of a peer as an obstacle."""
     use_sim_time: bool = False
@@ -169,6 +173,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     team_tf = options.team_tf or options.localizer
     flag = "--localizer" if options.localizer else "--team-tf"
     _check_tolerance(options)
+    _check_max_sigma(options)
     if not 0 <= (radius := options.peer_radius) <= LARGEST_PEER_RADIUS_M:
         raise ConfigurationError(f"--peer-radius must be from 0 to {LARGEST_PEER_RADIUS_M:g} meters, got {radius:g}")
     frames = _choose_frames(options)
@@ -216,6 +221,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         expects_fixes=bool(docks or team.configuration.origin) or has_source,
         is_localizer=options.localizer,
         tolerance=options.transform_tolerance,
+        max_sigma=options.max_sigma,
     )
 
 
@@ -227,6 +233,15 @@ def _check_tolerance(options: Options) -> None:
         raise ConfigurationError(f"--transform-tolerance must be from {least:g} to {most:g} seconds, got {tolerance:g}")
     if not (options.team_tf or options.localizer):
         raise ConfigurationError("--transform-tolerance must come with --localizer or --team-tf. Add one of them.")
+
+
+def _check_max_sigma(options: Options) -> None:
+    if options.max_sigma is None:
+        return
+    if not 0 < options.max_sigma < inf:
+        raise ConfigurationError(f"--max-sigma must be a positive number of meters, got {options.max_sigma:g}")
+    if not options.localizer:
+        raise ConfigurationError("--max-sigma must come with --localizer. Add that option.")
 
 
 def _choose_frames(options: Options) -> Frames:

@@ -52,12 +52,12 @@ class Bridge:
         def report_moved(_: bytes) -> None:
             log.info("the service `moved` was called, so the robot is relocalized")
             self._outputs.lost_peers.clear()  # Their places were relative to where this robot stood.
-            self._note_kidnapping()
+            self._note_kidnapping(is_carried=False)
             send_line(line_of(Moved(settings.now())))
 
         def report_carried(_: bytes) -> None:
             log.info("the service `carried` was called, so the odometry is ignored until `moved` is called")
-            self._note_kidnapping()
+            self._note_kidnapping(is_carried=True)
             send_line(line_of(Carried(settings.now())))
 
         def report_docked(dock: str, _: bytes) -> None:
@@ -116,9 +116,9 @@ class Bridge:
         self._resets.append((before, after))
         self._has_output.set()
 
-    def _note_kidnapping(self) -> None:
+    def _note_kidnapping(self, *, is_carried: bool) -> None:
         if self._outputs.map_outputs is not None:
-            self._outputs.map_outputs.note_kidnapping()
+            self._outputs.map_outputs.note_kidnapping(is_carried=is_carried)
 
     def _renew_transform(self, outputs: MapOutputs) -> None:
         while not self._closed.wait(outputs.interval):

@@ -1,4 +1,4 @@
-"""What Nav2 expects of a localizer: a transform to ``odom`` that never stops, and a latched pose."""
+"""What Nav2 expects of a localizer: a transform to ``odom`` that never stops, a latched pose and a permit to drive."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from math import inf
 import numpy as np
 
 from dgorl.live.ros2 import messages
+from dgorl.live.ros2.drive_permit import DrivePermit
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import resolve
 from dgorl.live.ros2.map_pose import MapPose, find_world_pose
@@ -19,6 +20,7 @@ from dgorl.live.telemetry.report import Report, describe_lateness
 from dgorl.logs.bags.mapping import AMCL_TOPIC
 from dgorl.measurements import WORLD
 from dgorl.runtime.backports import StrEnum
+from dgorl.se2 import Array
 
 LONGEST_INTERVAL_S = 0.1
 RENEWALS = 4
@@ -51,13 +53,16 @@ class MapOutputs:
     """
 
     def __init__(
-        self, settings: BridgeSettings, node: Node, inputs: Inputs, transform: TeamTransform, status_topic: str
+        self, settings: BridgeSettings, node: Node, inputs: Inputs, transform: TeamTransform, prefix: str
     ) -> None:
         self._settings = settings
         self._node = node
         self._inputs = inputs
         self._transform = transform
-        self._status_topic = status_topic
+        self._status_topic = prefix + "status"
+        self._permit: DrivePermit | None = None
+        if settings.max_sigma is not None:
+            self._permit = DrivePermit(settings, node, prefix + "drive_permit", settings.max_sigma)
         self.interval = min(LONGEST_INTERVAL_S, settings.transform_tolerance / RENEWALS)
         self._lock = threading.Lock()
         self._pose: MapPose | None = None
@@ -73,60 +78,77 @@ class MapOutputs:
         if self._has_pose_topic:
             node.advertise(self._pose_topic, messages.POSE, latched=True)
 
-    def take(self, report: Report) -> messages.Message:
-        """Follow an estimate, and return the entry of the status that says what the transform rests on."""
+    def take(self, report: Report) -> list[messages.Message]:
+        """Follow an estimate, and return the entries of the status on the permit and the transform."""
         found = find_world_pose(report)
         T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
         with self._lock:
             self._reported_at = self._settings.now()
-            if not self._transform.claim():
-                self._pose = None
-                source = TransformSource.OTHER
-            elif found is not None and T_odom_ego is not None:
+            if found is not None and T_odom_ego is not None:
                 self._pose = MapPose(find_origin(found.pose, T_odom_ego, report.stamp), found.tangent)
                 self._estimated_at = report.stamp
                 source = TransformSource.ESTIMATE
             else:
                 source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
+            if not self._transform.claim():
+                source = TransformSource.OTHER
+            if self._permit is not None:
+                self._permit.take(report, has_other_localizer=source is TransformSource.OTHER)
         self.publish_due()
         world = report.peers.get(WORLD)
         cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"
         if cause and world is not None and world.reason:
             cause += f"; {world.reason}"
         late = describe_lateness(report.lateness, is_overloaded=False)
-        return self._describe(source, "; ".join(filter(None, [cause, late])))
+        with self._lock:
+            return self._describe(source, "; ".join(filter(None, [cause, late])))
 
-    def note_kidnapping(self) -> None:
+    def note_kidnapping(self, *, is_carried: bool = False) -> None:
         """Make the pose unknown until a later estimate has one, because the robot was picked up or put down."""
         # With the relay, this thread also receives the answer for which the owner of the lock may be waiting.
         self._moved_at = self._settings.now()
+        if self._permit is not None:
+            self._permit.note_kidnapping(is_carried=is_carried)
 
     def publish_due(self) -> None:
-        """Publish the transform and the pose, unless the clock has hardly advanced. Also report stalled updates."""
-        if self._inputs.has_other_localizer:
+        """Publish the permit, and the transform and the pose if they are due. Also report stalled updates."""
+        owns_transform = not self._inputs.has_other_localizer
+        if not owns_transform and self._permit is None:
             return
         with self._lock:
             now = self._settings.now()
-            self._warn_if_stalled(now)
-            if self._pose is None or abs(now - self._published_at) < self.interval / 2:
-                return
-            travel = self._inputs.own_travel(self._pose.origin.stamp)
-            if travel is not None:
+            if self._pose is not None and (travel := self._inputs.own_travel(self._pose.origin.stamp)) is not None:
                 self._pose = self._pose.follow(travel, self._settings.motion)
-            # TF answers only between two transforms, so the first one needs a predecessor.
-            is_first = not 0 <= now - self._published_at < inf
-            self._transform.publish(self._pose.origin, now, since=now - LARGEST_GAP_S if is_first else None)
-            self._published_at = now
-            if self._has_pose_topic:
-                self._publish_pose(self._pose, now)
+            self._publish_permit(now)
+            self._warn_if_stalled(now)
+            if owns_transform:
+                self._publish_transform(now)
+
+    def _publish_permit(self, now: float) -> None:
+        if self._permit is None:
+            return
+        covariance = None if self._pose is None else self._covariance(self._pose, now)
+        self._permit.publish(covariance, now)
+
+    def _publish_transform(self, now: float) -> None:
+        if self._pose is None or abs(now - self._published_at) < self.interval / 2:
+            return
+        # TF answers only between two transforms, so the first one needs a predecessor.
+        is_first = not 0 <= now - self._published_at < inf
+        self._transform.publish(self._pose.origin, now, since=now - LARGEST_GAP_S if is_first else None)
+        self._published_at = now
+        if self._has_pose_topic:
+            self._publish_pose(self._pose, now)
+
+    def _covariance(self, pose: MapPose, now: float) -> Array:
+        if self._estimated_at <= self._moved_at <= now:
+            pose = pose.as_unknown()
+        return pose.covariance_after(_unseen_seconds(pose, now), self._settings.motion)
 
     def _publish_pose(self, pose: MapPose, now: float) -> None:
         _, stamp, T_map_ego = pose.origin
-        unseen_s = now - stamp if now - stamp > LARGEST_GAP_S else 0.0
-        if self._estimated_at <= self._moved_at <= now:
-            pose = pose.as_unknown()
-        covariance = pose.covariance_after(unseen_s, self._settings.motion)
-        header = messages.header(stamp + unseen_s, self._settings.frames.team)
+        covariance = self._covariance(pose, now)
+        header = messages.header(stamp + _unseen_seconds(pose, now), self._settings.frames.team)
         upper = covariance[np.triu_indices(3)].tolist()
         self._node.publish(self._pose_topic, messages.stamped_pose(header, T_map_ego.tolist(), upper))
 
@@ -139,13 +161,23 @@ class MapOutputs:
         robot = self._settings.robot
         cause = f"the agent has had no estimate for {silent_s:.0f} s"
         source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
-        entries = [messages.status_entry(f"dgorl/{robot}", robot, messages.STALE, cause), self._describe(source, cause)]
+        if self._inputs.has_other_localizer:
+            source = TransformSource.OTHER
+        agent = messages.status_entry(f"dgorl/{robot}", robot, messages.STALE, cause)
+        entries = [agent, *self._describe(source, cause)]
         self._node.publish(self._status_topic, {"header": messages.header(now, ""), "status": entries})
 
-    def _describe(self, source: TransformSource, cause: str) -> messages.Message:
+    def _describe(self, source: TransformSource, cause: str) -> list[messages.Message]:
         robot = self._settings.robot
         cause = "" if source is TransformSource.OTHER else cause
         is_good = source in (TransformSource.ESTIMATE, TransformSource.OTHER) and not cause
         text = "; ".join(filter(None, [_EXPLANATIONS[source], cause]))
         level = messages.OK if is_good else messages.WARN
-        return messages.status_entry(f"dgorl/{robot}/localizer/transform", robot, level, text, source=source)
+        transform = messages.status_entry(f"dgorl/{robot}/localizer/transform", robot, level, text, source=source)
+        return [transform] if self._permit is None else [self._permit.describe(), transform]
+
+
+def _unseen_seconds(pose: MapPose, now: float) -> float:
+    """Return for how long the odometry has been missing. The usual wait for its next message does not count."""
+    age = now - pose.origin.stamp
+    return age if age > LARGEST_GAP_S else 0.0

@@ -37,7 +37,7 @@ UNKNOWN_VARIANCE = 1e6
 SPATIAL_AXES = (2, 3, 4)
 """The indices of z, roll and pitch, which a planar pose lacks."""
 
-OK, WARN, STALE = 0, 1, 3
+OK, WARN, ERROR, STALE = 0, 1, 2, 3
 """The levels of diagnostic_msgs/DiagnosticStatus."""
 LEVELS = {Status.TRACKED: OK, Status.POSITION: OK, Status.ISOLATED: STALE}
 

@@ -61,14 +61,14 @@ class Outputs:
             node.advertise(self._tf_topic, TRANSFORMS)
         self.map_outputs: MapOutputs | None = None
         if settings.is_localizer:
-            self.map_outputs = MapOutputs(settings, node, inputs, self.team_transform, self.prefix + "status")
+            self.map_outputs = MapOutputs(settings, node, inputs, self.team_transform, self.prefix)
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
         report = with_lateness(report, self._settings.now())
         if self._is_provisional(report.team_pose):
             report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
-        further_entries = [] if self.map_outputs is None else [self.map_outputs.take(report)]
+        further_entries = [] if self.map_outputs is None else self.map_outputs.take(report)
         report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
         report = without_expired(report, self._settings.now())
         header = messages.header(report.stamp, self._frame)

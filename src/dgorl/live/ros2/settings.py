@@ -89,6 +89,8 @@ class BridgeSettings:
     """Whether the node takes AMCL's place, so that its transform never stops. This needs ``team_tf``."""
     tolerance: float | None = None
     """The user's choice of ``transform_tolerance``."""
+    max_sigma: float | None = None
+    """The largest σ of the position at which a localizer permits driving, in meters. None publishes no permit."""
 
     @property
     def transform_tolerance(self) -> float:
