@@ -8,11 +8,14 @@ import numpy as np
 from msgspec.structs import replace
 
 from dgorl.estimate import Status, TeamFrameStatus
+from dgorl.estimator.output.chain import Step
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
 from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.map_outputs import MapOutputs
+from dgorl.live.ros2.map_peers import place_on_map
+from dgorl.live.ros2.map_pose import find_world_pose
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
@@ -69,6 +72,7 @@ class Outputs:
         if self._is_provisional(report.team_pose):
             report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
         further_entries = [] if self.map_outputs is None else self.map_outputs.take(report)
+        world_pose = find_world_pose(report) if self._settings.is_localizer else None
         report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
         report = without_expired(report, self._settings.now())
         header = messages.header(report.stamp, self._frame)
@@ -80,7 +84,7 @@ class Outputs:
             self._node.publish(self._tf_topic, {"transforms": transforms})
         self._publish_team_pose(report)
         if not self._settings.is_among_anchors:
-            self._publish_obstacles(header, report)
+            self._publish_obstacles(header, report, world_pose)
         self._node.publish(self.prefix + "markers", messages.markers(header, report, self._settings.anchors))
         status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), self.lost_peers.names)
         status["status"] += further_entries
@@ -147,10 +151,12 @@ class Outputs:
         self._node.publish(self.prefix + "team_odometry", odometry)
         self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry))
 
-    def _publish_obstacles(self, header: messages.Message, report: Report) -> None:
+    def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: Step | None) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
         robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
         peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, estimates_of(robots))
+        if world_pose is not None:
+            peers = [place_on_map(peer, world_pose.tangent) for peer in peers]
         points = obstacles.obstacle_points(peers, self._settings.peer_radius)
         self._node.publish(self.prefix + "obstacles", obstacles.cloud(header, points))
         self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
