@@ -1,17 +1,4 @@
-"""Positions as a distance and a bearing, which stay useful for steering while an ellipse is already large.
-
-The distance is checked against the ranges of the last 2 s. Their bounds cover the noise, the antennas' positions and
-the travel since each range.
-
-- If they agree with the pose, the distance comes from the pose. Its σ covers the spread of the hypotheses.
-- If they are too short, the distance comes from the ranges. Its σ also covers the pose's distance, because real radios
-  have short outliers.
-- If they are too long, as behind an obstacle, the distance comes from the pose. Its σ also covers the longer distance.
-- If there are none, the distance comes from the pose. Its σ is at least 14 % of it unless the peer is located.
-
-An obstacle that blocks a link from the start can pass for a longer distance. If there are bounds, a robot's σ therefore
-includes an allowance that grows with the distance. It does not widen the pose's covariance.
-"""
+"""Positions as a distance and a bearing, which stay useful for steering while an ellipse is already large."""
 
 from __future__ import annotations
 

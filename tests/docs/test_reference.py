@@ -13,6 +13,8 @@ import pytest
 import dgorl
 from dgorl.cli.main import COMMANDS, EXIT_CODES, main
 from dgorl.configuration import Correction
+from dgorl.evaluation import output
+from dgorl.live.telemetry.report import Peer
 from tests.docs.pages import ROOT
 
 REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))
@@ -60,3 +62,30 @@ def test_hooks_add_the_references_without_writing_files() -> None:
         assert not (ROOT / "docs" / uri).exists()
     page = SimpleNamespace(file=SimpleNamespace(src_uri="reference/configuration.md"))
     assert REFERENCE["settings_section"]() in hooks["on_page_markdown"]("# Configuration\n", page)
+
+
+def test_generated_tables_are_current() -> None:
+    tables = runpy.run_path(str(ROOT / "docs/tools/tables.py"))
+    text = "".join(page.read_text("utf-8") for page in tables["PAGES"].glob("*.md"))
+    assert {match[2] for match in tables["MARKED"].finditer(text)} == tables["TABLES"].keys()
+    is_current = tables["fill_tables"](text) == text
+    assert is_current, "run `python docs/tools/tables.py`"
+
+
+def test_every_field_of_a_peer_is_listed() -> None:
+    section = (ROOT / "docs/reference/statuses.md").read_text("utf-8").split("\n## ")[1]
+    first_cells = "".join(re.findall(r"^\|[^|]+", section, re.MULTILINE))
+    expected = {*Peer.__struct_fields__, *(field.name for field in fields(dgorl.PeerEstimate))}
+    assert set(re.findall(r"`(\w+)`", first_cells)) == expected
+
+
+def test_every_column_of_the_results_is_named() -> None:
+    page = (ROOT / "docs/reference/outputs.md").read_text("utf-8")
+    headers = (header for name, header in vars(output).items() if name.endswith("HEADER"))
+    columns = {column for header in headers for column in header.split(",") if not column.startswith("var_")}
+    assert columns <= set(re.findall(r"`(\w+)`", page))
+
+
+def test_no_guide_or_reference_sends_its_reader_to_a_source_file() -> None:
+    link = re.compile(r"\]\([./]+(src|cpp)/")
+    assert not [page.name for page in ROOT.glob("docs/*/*.md") if link.search(page.read_text("utf-8"))]

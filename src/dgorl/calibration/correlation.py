@@ -1,8 +1,4 @@
-"""Accounts for errors that are correlated in time, which the estimator would otherwise treat as independent.
-
-When consecutive errors are correlated, ten measurements carry little more information than one. The calibration then
-sets ``thinning`` to 0.5 s and inflates ``sigma``, so that 5 s of measurements get the right weight.
-"""
+"""Accounts for errors that are correlated in time, which the estimator would otherwise treat as independent."""
 
 from __future__ import annotations
 

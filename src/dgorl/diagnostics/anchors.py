@@ -1,11 +1,6 @@
 """Tests the ranges of tags against the surveyed positions of the anchors, and against the tags' top speeds.
 
 A repair is written only if no other one fits as well, and if the estimator locates the tags with it.
-
-The doctor repairs wrong units, a shared offset of more than about a meter, and a ``maximum_speed`` that is too low. It
-repairs two swapped anchors unless the layout is symmetric. With four or more anchors and a tag that has moved around,
-it also repairs one anchor that is misplaced by a meter or more. It cannot repair several wrong anchors, one that was
-moved during the log, or one whose ranges have a constant error.
 """
 
 from __future__ import annotations

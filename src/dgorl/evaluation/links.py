@@ -1,20 +1,4 @@
-"""Residual statistics of each link between two robots, and counts of the ranges that were left out.
-
-``links.csv`` has these columns:
-
-- ``readings`` is the number of measurements that were used, and therefore have a residual.
-- ``unfit`` is the fraction of them with a residual above 4σ, or 0 without readings. ``unfit_error`` is their median
-  error. Causes include isolated outliers, undetected NLOS and wrong initial poses.
-- ``error`` and ``sigma`` are the median and the robust standard deviation of the other errors.
-- ``nlos`` and ``stale`` are the numbers of ranges that were left out for these reasons. They are not part of
-  ``readings``.
-- ``recorded`` is the number of measurements in the log. Only this column counts duplicates, thinned measurements, and
-  those taken while the pair was not located.
-
-An error is the measured minus the predicted value after online calibration, in meters, radians or dB. The measurements
-of a tag are compared with its published positions, without online calibration, and its blocked ranges count as
-``unfit``.
-"""
+"""Residual statistics of each link between two robots, and counts of the ranges that were left out."""
 
 from __future__ import annotations
 

@@ -2,9 +2,6 @@
 
 A stream is the rows of one robot, or of one pair of antennas. Rows may come in any order, so a step back in time is
 no fault by itself. The measured values show whether two periods of a stream describe the same motion.
-
-After a step back without evidence of a fault, the rows are sorted, and a note names the line. This covers parts that
-show the same motion with a constant offset, such as the two ends of a link or the channels of a radio.
 """
 
 from __future__ import annotations

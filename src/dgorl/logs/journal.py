@@ -1,10 +1,4 @@
-"""Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update.
-
-A journal may hold runs of several versions and with different settings. It opens as one log, and each run is replayed
-under its own settings. A setting that is changed with ``--config`` or a flag applies to all runs. If all of the last
-run's ``devices``, ``antennas``, ``odometry`` or ``beacons`` are removed, that section is empty in all runs. Version 1
-stored complete configurations, so a value that equals that release's default counts as not supplied.
-"""
+"""Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update."""
 
 from __future__ import annotations
 

@@ -3,9 +3,6 @@
 The folder holds Barcodes.dat and, for each robot, RobotN_Odometry.dat, RobotN_Measurement.dat and
 RobotN_Groundtruth.dat. The robots are named ``r1`` to ``rN``. Each barcode that a camera saw becomes a range and a
 bearing. The data set's "range" is the depth z along the optical axis, so the distance is z / cos(bearing).
-
-The odometry type is ``commanded``. With ``--landmarks``, the beacons are ``L6`` to ``L20``. The few odometry rows that
-are out of order are left out and counted.
 """
 
 from __future__ import annotations

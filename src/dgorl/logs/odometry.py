@@ -1,10 +1,4 @@
-"""Turns odometry tables into odometry measurements. A table may hold twists, displacements or poses.
-
-A robot's consecutive files with the same columns are read as one table. A file of poses that begins after a pause, or
-at x = y = 0, may have its own odometry frame.
-
-Poses faster than 150 Hz are summed to 20 Hz.
-"""
+"""Turns odometry tables into odometry measurements. A table may hold twists, displacements or poses."""
 
 from __future__ import annotations
 

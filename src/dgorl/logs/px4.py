@@ -1,15 +1,6 @@
 """Recognizes PX4's tables of poses, and converts their NED axes to those of REP 103.
 
 The result has x north, y west and z up, as for PX4's messages in a bag.
-
-A table is also recognized by PX4's own columns, such as ``xy_valid``, if it is named as odometry, heights or ground
-truth. Each vehicle uses its ordinary odometry file if it has one, else its exported table, and else its ``.ulg`` file.
-The other topics of an export are not read. Among surveyed anchors, a vehicle stays a tag if it is declared as one, or
-if its file is unusable or does not have the name that the ranges use.
-
-A pose that PX4 marks as invalid is left out, and so is the step across a reset of its position or heading. Heights have
-``epv`` as their σ, and lack the steps of resets. The gyro's rates are corrected for the vehicle's tilt. A robot's rows
-in ``heights.csv`` or ``imu.csv`` take their place.
 """
 
 from __future__ import annotations

@@ -8,8 +8,6 @@ may be in s, ms, µs or ns.
 
 In files that were made from recordings, a vertex has the timestamp of the motion capture system, and the edge that ends
 at it has the timestamp of the odometry. The two can differ, so odometry is timed by its own edges where possible.
-
-Loop closures are left out and counted.
 """
 
 from __future__ import annotations

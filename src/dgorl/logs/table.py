@@ -3,20 +3,6 @@
 NumPy's C parser reads each chunk of lines that holds only plain rows of data. In any other chunk, Python's ``csv``
 module splits the fields, and this module deals with what surrounds them: titles, comments, repeated headers, a row of
 units, and a truncated last line. Anything else that is not a row of data raises LogError.
-
-These forms are accepted:
-
-- Columns may have any order and letter case. Extra columns are ignored and listed.
-- Columns may have other names, such as ``time``, ``timestamp``, ``source``, ``target``, ``tx``, ``rx``, ``distance``,
-  ``std``, ``variance``, ``yaw``, ``vx`` and ``wz``, or ROS field paths such as ``pose.pose.position.x``.
-- Units stand in the header, or in a row below it.
-- Separators are commas, semicolons, tabs, ``|`` or spaces, with or without quotation marks.
-- Numbers have decimal points or commas, and may have thousands separators. ``1,234`` is refused if no other number in
-  the file settles its meaning.
-- Encodings are UTF-8, UTF-16, UTF-32 and Windows-1252, with any line ends.
-- Titles above the header, comments, empty rows and repeated headers are skipped.
-- Times are in s, ms, µs or ns, or in ``sec`` with ``nanosec``. They may also be ISO 8601 dates, or times of day such as
-  ``10:20:30.123``, ``102030.123`` and ``102030123``.
 """
 
 from __future__ import annotations

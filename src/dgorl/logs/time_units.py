@@ -1,12 +1,4 @@
-"""Converts the time columns of tables to seconds, and finds their unit where the header does not give it.
-
-The unit follows from the magnitude of the timestamps and the spacing of the odometry. Without odometry, it follows from
-the spacing of the ranges and how fast they change. A time of day without colons is recognized once it passes a full
-minute. Tables that DGORL wrote are always in seconds.
-
-A row that lies more than a day from all others is refused, and so is ground truth that misses the odometry by more than
-a minute. Whole sessions with odometry and measurements may be days apart.
-"""
+"""Converts the time columns of tables to seconds, and finds their unit where the header does not give it."""
 
 from __future__ import annotations
 

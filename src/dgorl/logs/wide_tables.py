@@ -1,9 +1,6 @@
 """Wide tables, which have one column for each pair of radios and one row for each time.
 
 Internally, the column of the pair a and b is called ``"a b"``. An empty a means that the header names only b.
-
-A header is, for example, ``t,r1_r2,r1_r3`` or ``t,alice_a1,alice_a2``. Columns of ranges may name only beacons, as in
-``t,a1,a2``. A column ``tag`` or the file's name then gives the tag, unless the settings name only one.
 """
 
 from __future__ import annotations

@@ -1,16 +1,4 @@
-"""Builds fixes from positions, docks and GNSS coordinates, with the same checks for every way in.
-
-These fixes are left out and counted:
-
-- A fix has NaN, no GNSS solution or a zero covariance. A ``NavSatFix`` of unknown covariance type gets the default σ
-  instead.
-- A pose is in a frame of the robot's own odometry. That frame drifts, and has another origin on each robot.
-- A GNSS position is more than 100 km from ``origin``. If most fixes are that far, the log is refused.
-
-Later steps find other mistakes. ``dgorl run`` and the doctor warn of a single fix that is far from those before and
-after it. Degrees in ``x`` and ``y`` are reported as a fault after 2 m of travel. GNSS that is far worse than its stated
-σ is trusted less, and is reported as a fault too.
-"""
+"""Builds fixes from positions, docks and GNSS coordinates, with the same checks for every way in."""
 
 from __future__ import annotations
 

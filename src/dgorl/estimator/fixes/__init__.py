@@ -21,8 +21,4 @@ Relocation. An operator's pose removes the world from its component, and merges 
 the poses that peers have announced are discarded with the old world frame.
 
 The graph of a sliding window gets the fixes only through its prior.
-
-Sources. Each source has states for its mount, its delay and its lasting error. That error decorrelates with travel if
-the source has a heading, so a docked robot gains nothing from repetition. Otherwise it decorrelates with time, and has
-a heavy tail, as in the NCLT recordings of consumer GNSS.
 """

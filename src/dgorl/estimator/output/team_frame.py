@@ -6,14 +6,6 @@ exact by definition, so the frame needs no place in the factor graph, and it dri
 
 A live robot that joins late lacks the odometry since the origin, and the known initial poses. Bundles therefore carry a
 ``FramePose``: the reference's pose in its odometry frame, or the world pose of any robot that knows its own.
-
-If an agent restarts, or reloads a team file that does more than add robots, the team pose's ``jumps`` continues from
-the journal, and rises. So do the counters of peers if the agent resumes from its saved state. If the reference was
-removed, the frame changes to the new one.
-
-A robot that stays when it is off is back in the frame seconds after its restart. If it is the reference, a succession
-bridges the gap, and ``jumps`` changes at its end. While the reference is out of reach, a robot's pose in its frame
-becomes ``uncertain``, and later ``not_located``, until they meet again.
 """
 
 from __future__ import annotations

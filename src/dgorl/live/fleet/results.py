@@ -1,15 +1,4 @@
-"""Evaluates the output of a fleet: the estimates, the traffic, and whether all robots agree.
-
-Besides the results of a run, the folder has these files:
-
-- ``final.json`` holds each robot's estimates at the last update, recomputed from its complete journal.
-- ``live/ROBOT.journal``, ``live/ROBOT.jsonl`` and ``live/ROBOT.log`` are the agent's journal, stdout and stderr.
-- ``live/team.yaml``, ``live/ROBOT.key`` and ``live/faults.json`` are the generated team file, temporary keys and
-  network faults.
-
-The summary also has ``traffic``, with the bytes per second of each robot, and ``checks``, which says whether all robots
-ended with equal data and equal estimates.
-"""
+"""Evaluates the output of a fleet: the estimates, the traffic, and whether all robots agree."""
 
 from __future__ import annotations
 

@@ -6,16 +6,6 @@ the random number of a later epoch nor a later timestamp.
 
 The robot's own epoch is live, and so is every accepted epoch that sent data within the history. This includes epochs
 that have ended since, so that robots which restart together can still vouch for each other.
-
-A robot that starts with its journal continues its epoch. It starts a new one, and its peers relocalize it, in these
-cases:
-
-- It has no journal, or its clock was set back.
-- Its journal is an outdated copy, so its peers show it later bundles of its own.
-
-A robot accepts only its own signature as proof that its epoch has ended. It starts at most three epochs in a burst, and
-one per minute after that. If two machines use one name, the one that started last wins. The other waits until that one
-has been silent for 3 s.
 """
 
 from __future__ import annotations

@@ -17,15 +17,6 @@ run backward within an epoch. It returns new bundles and messages to send.
    chooses.
 
 Bundles that are too old for any estimate are dropped and are not requested.
-
-These limits apply:
-
-- A bundle has at most 8,192 bytes, and a message 32,768.
-- From one sender, 40 messages and 128 kB per second are accepted, and twice that in a burst.
-- In addition to new bundles, a robot sends at most 48 kB per second.
-- Bundles are kept for relaying for ``history`` plus 10 s, or for 40 s in large teams. An epoch keeps at most 4,096
-  bundles or 4 MB.
-- An epoch may have 4 MB of bundles with future timestamps.
 """
 
 from __future__ import annotations

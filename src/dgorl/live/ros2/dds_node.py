@@ -1,15 +1,4 @@
-"""The fallback for machines without ROS: it speaks DDS through ``rosless``, and implements ``middleware.Node``.
-
-It has these limits:
-
-- It has no node name, services, parameters, remapping or type hashes.
-- It cannot reach a discovery server or ``rmw_zenoh``, and may not reach nodes that are restricted to localhost.
-- It needs multicast. Without a network, run ``sudo ip link set lo multicast on`` and
-  ``sudo ip route add 224.0.0.0/4 dev lo``.
-- Custom types need their ``.msg`` files in ``--msgs DIR``. ``sensor_msgs/Range`` is recognized with and without
-  ``variance``.
-- rosless sometimes misses an endpoint. The node then joins the domain again within a minute.
-"""
+"""The fallback for machines without ROS: it speaks DDS through ``rosless``, and implements ``middleware.Node``."""
 
 from __future__ import annotations
 

@@ -3,19 +3,6 @@
 A convention is written as the directions of the body's x, y and z axes: ``flu`` is forward, left, up. The body's axes
 also determine the orientation of the fixed frame, because the robot's upward direction is the vertical of the fixed
 frame.
-
-Unless the map gives the convention, it is inferred:
-
-- If TF connects the child frame to ``base_link`` or ``base_footprint``, the pose is converted to that frame, including
-  the sensor's offset. Otherwise the child frame is the robot's base.
-- A frame name that contains ``ned`` or ``frd``, or a message of PX4, gives ``frd``. A name with ``optical`` gives
-  ``rdf``.
-- The frame ``camera_init`` gives ``luf`` if the robot turns about y, as with LOAM.
-- If the robot moves in the xy plane, the fixed frame's z axis is up. The axes of a sensor that is mounted sideways or
-  upside down are then inferred from its poses.
-- If the robot moves in another plane, the bag is refused, because a wrong guess would mirror the team.
-
-A fixed frame that is tilted, because a tilted sensor defined it, is leveled using the robot's axis of rotation.
 """
 
 from __future__ import annotations

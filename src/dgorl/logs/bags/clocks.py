@@ -4,10 +4,6 @@ A stream is the messages of one sensor. A message has a header timestamp from it
 recorder. Header timestamps are free of network delay, so they are kept wherever they agree with one another. The
 smallest delays of a stream show the offset of its clock. A stream with a constant offset is shifted, and recording
 times are the last resort.
-
-If all headers run at another rate, they are kept, and the results are in simulated time. A stream whose clock jumps or
-drifts, or that has no timestamps, gets its recording times, converted to the clock of the other streams. If the
-recorder's clock and the headers were set back together, the bag is refused, provided that its odometry poses show this.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Converts ``sensor_msgs/Imu`` messages to yaw rates about the robot's vertical axis.
-
-The mounting comes from the first of these that gives it: the map's key ``up``, TF, the frame's name, and the direction
-of gravity. Samples faster than about 100 Hz are averaged to 50 Hz.
-"""
+"""Converts ``sensor_msgs/Imu`` messages to yaw rates about the robot's vertical axis."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""Reproduces a live estimate from journals and the ``data`` column, which lists the bundles that it used.
-
-That column names them as ``ROBOT:EPOCH.FIRST-LAST``. The result is exact with ``clock: shared``, from any journals that
-hold those bundles. After an overload, it needs the robot's own journal. With slow odometry, replay the robot's journal
-with ``dgorl run`` instead.
-"""
+"""Reproduces a live estimate from journals and the ``data`` column, which lists the bundles that it used."""
 
 from __future__ import annotations
 

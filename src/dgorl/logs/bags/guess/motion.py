@@ -1,8 +1,4 @@
-"""Infers the robots of a bag, with the odometry, gyro and ground truth of each.
-
-Robots are named after the namespaces of their odometry topics. On a topic that robots share, including ``/tf``, they
-are named after their frames (``ugv1/base_link``) or, in ROS 1, their publishing nodes.
-"""
+"""Infers the robots of a bag, with the odometry, gyro and ground truth of each."""
 
 from __future__ import annotations
 

@@ -1,0 +1,77 @@
+"""Write the tables that follow from the code into the pages, so that they can be read in the repository too."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from dgorl.io import size_limits
+from dgorl.logs import columns, layouts
+from dgorl.runtime.deprecation import MOVED
+
+PAGES = Path(__file__).parents[1] / "reference"
+MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
+
+
+def as_code(words: Iterable[str]) -> str:
+    """Return a list of code spans."""
+    return ", ".join(f"`{word}`" for word in words)
+
+
+def column_rows() -> Iterator[tuple[str, str]]:
+    """Yield the other names of the columns of a log's tables."""
+    yield "Column", "Other names"
+    places = {layouts.TRANSMITTER: " in `rssi.csv`", layouts.RECEIVER: " in `rssi.csv`"}
+    for column in dict.fromkeys(find_columns(tuple(vars(layouts).values()))):
+        # The names of `sigma` depend on the table, and the `theta` of GNSS has fewer. The page explains both.
+        is_special = column.name in ("sigma", "theta") and column is not layouts.THETA
+        if column.aliases and not is_special:
+            yield f"`{column.name}`{places.get(column, '')}", as_code(column.aliases.split())
+
+
+def find_columns(value: object) -> Iterator[columns.Column]:
+    """Yield the columns in nested tuples and layouts."""
+    if isinstance(value, columns.Column):
+        yield value
+    elif isinstance(value, columns.Layout):
+        yield from value.columns
+    elif isinstance(value, tuple):
+        for item in value:
+            yield from find_columns(item)
+
+
+def limit_rows() -> Iterator[tuple[str, str]]:
+    """Yield the limits on the size of the input."""
+    yield "Quantity", "Limit"
+    for limit in vars(size_limits).values():
+        if isinstance(limit, size_limits.Limit):
+            yield limit.quantity[0].upper() + limit.quantity[1:], f"{limit.maximum:,}"
+
+
+def moved_rows() -> Iterator[tuple[str, str]]:
+    """Yield the old import paths with their replacements."""
+    yield "Old path", "Present path"
+    for old, present in MOVED.items():
+        if isinstance(present, str):
+            yield f"`{old}`", f"`{present}`"
+        else:
+            yield from ((f"`{old}.{name}`", f"`{path}`") for name, path in present.items())
+
+
+TABLES = {"columns": column_rows, "limits": limit_rows, "moved": moved_rows}
+
+
+def fill_tables(text: str) -> str:
+    """Return a page with the current table between each pair of marks."""
+
+    def fill(match: re.Match[str]) -> str:
+        header, *rows = (f"| {left} | {right} |" for left, right in TABLES[match[2]]())
+        return "\n".join([match[1], header, "|---|---|", *rows, "", match[3]])
+
+    return MARKED.sub(fill, text)
+
+
+if __name__ == "__main__":
+    for page in PAGES.glob("*.md"):
+        page.write_text(fill_tables(page.read_text("utf-8")), "utf-8")
