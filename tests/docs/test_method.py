@@ -26,8 +26,11 @@ def test_each_class_is_listed_with_the_prior_of_its_turn_scale():
 
 def test_each_odometry_type_is_listed_with_its_classes():
     listed = {
-        kind: re.findall(r"\w+", f"{usual} {others}".lower())
+        kind: re.findall(r"\w[\w ]*", f"{usual}, {others}".lower())
         for kinds, usual, others in rows_of("| Odometry type | Usual class | Other classes |")
         for kind in re.findall(r"`(\w+)`", kinds) or [None]
     }
-    assert listed == {kind: list(odds) for kind, odds in STATISTICS.class_odds.items()}
+    assert listed == {
+        kind: [*odds, *(f"{name} with a skid" for name in STATISTICS.skid_odds.get(kind, ()))]
+        for kind, odds in STATISTICS.class_odds.items()
+    }
