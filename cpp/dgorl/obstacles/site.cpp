@@ -22,7 +22,8 @@ RayEnds sample_circle(int turns, double phase) {
 
 Obstacles Site::along(double length) const {
   Obstacles out;
-  out.count = std::max(length - statistics.clear_length_m, 0.0) / statistics.spacing_m;
+  out.count =
+      std::clamp((length - statistics.clear_length_m) / statistics.spacing_m, 0.0, statistics.largest_count);
   out.spread = statistics.unmapped_spread * out.count;
   out.travel = statistics.unmapped_travel_m;
   out.shows_excess = !map;  // A map will give better counts.

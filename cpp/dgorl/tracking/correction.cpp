@@ -428,6 +428,7 @@ class Correction {
         (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
             square(parent.unit));
     apply(mixture_, h, gain, innovation, variance);
+    if (!obstacles_.present.shows_excess) hold_obstacle_excess(h, gain, innovation, variance);
     if (!hides_rotation(h)) return;
     // This undoes the correction of the mean heading, which is the rotation of the formation in the shape
     // frame.
@@ -436,6 +437,15 @@ class Correction {
     double mean = 0.0;
     for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
     for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
+    h.gaussian.undo_update(part.data(), innovation, variance);
+  }
+
+  // Undoes the correction of the mean excess of an obstacle, unless `apply` has held all parameters.
+  void hold_obstacle_excess(Hypothesis& h, const double* gain, double innovation, double variance) const {
+    const int state = mixture_.state_of(model_.obstacle_excess);
+    if (state == kNoState || !mixture_.model->learns) return;
+    std::vector<double> part(h.gaussian.size());
+    part[state] = gain[state];
     h.gaussian.undo_update(part.data(), innovation, variance);
   }
 

@@ -90,7 +90,9 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
 void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
                    const Obstacles& obstacles, Expectation& expected) {
   expected.residual -= estimate_excess(mixture, h, source).mean * obstacles.count;
-  if (obstacles.shows_excess) expected.row.add(mixture.state_of(source.obstacle_excess), obstacles.count);
+  // A team that awaits its world pose takes the mean as given. Its errors must not correlate with that mean.
+  if (obstacles.is_mapped || obstacles.shows_excess)
+    expected.row.add(mixture.state_of(source.obstacle_excess), obstacles.count);
 }
 
 double mean_clutter_variance(const Mixture& mixture, std::size_t source) {

@@ -63,7 +63,7 @@ def hand_over(
         begin = max(begin, earlier.stamp)
         earlier = _replay(step, earlier, begin)
     early = _until(component, begin)
-    window = assemble(view, with_links(step, component), component.start, stamp, None)
+    window = assemble(view, with_links(step, component), component.start, stamp, None, is_located=component.has_world)
     rows = np.array([window.index(key, early.sequences[key].last) for key in component.segments])
     new = {k for k, key in enumerate(component.segments) if earlier is None or key not in earlier.members}
     covariance = _spread_by_noise(step, component, window, rows, new)

@@ -55,7 +55,7 @@ def optimize_and_marginalize(
     All times are in seconds. Raises Undetermined if the graph leaves a pose undetermined.
     """
     pin = None if boundary == -np.inf else int(boundary * KEYFRAMES_PER_SECOND)
-    window = assemble(view, component, low, now, pin)
+    window = assemble(view, component, low, now, pin, is_located=component.has_world)
     solution = optimize_window(view.configuration, window, window.newest, GRAPH.checkpoint_tolerance)
     poses = solution.poses
     stays = np.repeat([pin is None or first + count > pin for _, first, count in window.layout.values()], 3)

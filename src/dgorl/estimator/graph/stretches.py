@@ -117,7 +117,7 @@ def leave_out_blocked(
 
     They are judged at the optimum nearest to its poses. Raises Undetermined if the graph leaves a pose undetermined.
     """
-    plain = assemble(view, component, low, limit, None)
+    plain = assemble(view, component, low, limit, None, is_located=component.has_world)
     if (window := with_stretches(view, plain, is_calibrated=is_calibrated)) is plain:
         return view
     found = find_blocked(

@@ -354,14 +354,16 @@ class ObstacleStatistics:
     learning_sigma_m: float = 0.5  # chosen
     """Only world positions that are this certain show the mean excess."""
     clear_length_m: float = 3.0  # chosen
-    spacing_m: float = 6.0  # chosen
+    spacing_m: float = 10.0  # fitted
     """Without a map, a link is clear up to the first length, and then meets an obstacle once in the second."""
-    unmapped_spread: float = 2.0  # chosen
+    largest_count: float = 1.0  # fitted
+    """The expected number stops there, because a long range arrives only through few obstacles, as along an aisle."""
+    unmapped_spread: float = 3.0  # chosen
     unmapped_travel_m: float = 12.0  # chosen
     """The spread and the travel without a map. They include the error of the number of obstacles."""
-    longest_run: float = 100.0  # chosen
+    longest_run: float = 20.0  # chosen
     """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
-    longest_searched_run: float = 4.0  # chosen
+    longest_searched_run: float = 10.0  # chosen
     """That limit in a graph that cannot use a map. The search needs the changes of a range, which the excess keeps."""
 
 
