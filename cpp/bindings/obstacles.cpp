@@ -44,7 +44,7 @@ void bind_obstacles(nb::module_& m) {
   nb::class_<ObstacleGrid>(m, "ObstacleGrid")
       .def("__init__", &make_grid, "cells"_a, "resolution"_a, "origin"_a)
       .def("count", &count_on_lines, "lines"_a);
-  nb::class_<Site>(m, "Site").def("__init__", &make_site, "statistics"_a, "map"_a.none());
+  nb::class_<Site>(m, "Site").def("__init__", &make_site, "statistics"_a, "map"_a);
 }
 
 }  // namespace dgorl::bindings

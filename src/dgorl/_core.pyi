@@ -632,9 +632,9 @@ class ObstacleGrid:
 
 @final
 class Site:
-    """The model of a site's obstacles, from ``ObstacleStatistics`` and an optional map."""
+    """The model of a site's obstacles, from ``ObstacleStatistics`` and its map."""
 
-    def __init__(self, statistics: object, map: ObstacleGrid | None) -> None: ...
+    def __init__(self, statistics: object, map: ObstacleGrid) -> None: ...
 
 @final
 class Border:

@@ -49,8 +49,6 @@ MAX_PRIOR = 1e50
 """The largest value under ``priors``. The estimator multiplies variances, which overflows not far above this."""
 FIX_SETTINGS = ("docks", "origin", "origin_yaw", "gnss_antennas")
 """The settings that turn the names of docks and GNSS coordinates into fixes."""
-SITE_SETTINGS = ("site_map", "obstacles")
-"""The settings that describe the obstacles."""
 NAMED_SECTIONS = ("docks", "gnss_antennas", "antennas", "beacons", "devices", "odometry")
 """The settings that hold one entry for each name."""
 
@@ -377,8 +375,6 @@ class Configuration:
 
     A relative path starts from the folder of the file that holds this setting. The map is read at once.
     """
-    obstacles: bool = False
-    """Whether racks or walls block most long links. It is for teams without a `site_map`, and harms on open sites."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -588,11 +584,6 @@ def has_surveyed_beacons(settings: Mapping[str, Any]) -> bool:
 def site_map_of(configuration: Configuration) -> OccupancyMap | None:
     """Return the map that the setting ``site_map`` has read."""
     return to_map(configuration.site_map)
-
-
-def expects_obstacles(configuration: Configuration) -> bool:
-    """Return whether the site has a map, or is declared to have obstacles."""
-    return configuration.obstacles or configuration.site_map is not None
 
 
 def roles_of(configuration: Configuration) -> dict[str, str | None]:

@@ -337,7 +337,7 @@ class TeamCalibration:
     are larger than right turns. ``lag`` (s) is the delay of the actual motion, and ``range_delay`` (s) is that of the
     ranges. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from the robot's
     center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values. So is ``obstacle_excess`` (m), the mean
-    amount by which one obstacle lengthens a range. It exists only with the setting ``site_map`` or ``obstacles``.
+    amount by which one obstacle lengthens a range. It exists only with the setting ``site_map``.
 
     The other values are relative to the configuration and the declared odometry type, so ``range_bias`` is zero when
     ``ranging.offset`` is right. While a pair measures ranges, the tracker ignores its RSSI, so the path-loss model may

@@ -26,14 +26,13 @@ Obstacles Site::along(double length) const {
       std::clamp((length - statistics.clear_length_m) / statistics.spacing_m, 0.0, statistics.largest_count);
   out.spread = statistics.unmapped_spread * out.count;
   out.travel = statistics.unmapped_travel_m;
-  out.shows_excess = !map;  // A map will give better counts.
   return out;
 }
 
 // The rays do not spread with `sigma`. They would begin behind the walls of a corridor, where its robots
 // cannot be, and spoil the clear links along it.
 Obstacles Site::between(const Vector2& a, const Vector2& b, double sigma) const {
-  if (!map || sigma > statistics.largest_sigma_m) return along((b - a).norm());
+  if (sigma > statistics.largest_sigma_m) return along((b - a).norm());
   static const RayEnds around_a = sample_circle(1, 0.3);
   static const RayEnds around_b = sample_circle(2, 1.1);
   double sum = 0.0;
@@ -52,12 +51,6 @@ Obstacles Site::between(const Vector2& a, const Vector2& b, double sigma) const 
   out.is_mapped = true;
   out.shows_excess = count_variance == 0.0 && sigma <= statistics.learning_sigma_m;
   return out;
-}
-
-// Without a map, a small mean only shows that the team has stayed in an open part of its site so far.
-double Site::variance_behind(const Obstacles& obstacles, const ObstacleExcess& excess) const {
-  const double least = map ? 0.0 : square(statistics.excess_m);
-  return std::max(square(excess.mean) + excess.variance, least) * obstacles.spread;
 }
 
 }  // namespace dgorl

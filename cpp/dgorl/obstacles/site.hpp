@@ -40,19 +40,22 @@ struct Obstacles {
 // An estimate of the mean excess of one obstacle [m], with its variance.
 struct ObstacleExcess {
   double mean = 0.0, variance = 0.0;
+
+  // Returns the variance [m^2] of the random part of the excess of some obstacles.
+  double variance_behind(const Obstacles& obstacles) const {
+    return (square(mean) + variance) * obstacles.spread;
+  }
 };
 
 struct Site {
   ObstacleStatistics statistics;
-  std::shared_ptr<const ObstacleGrid> map;  // null if the obstacles are only declared
+  std::shared_ptr<const ObstacleGrid> map;
 
   // Returns the obstacles on a link of which only the length [m] is known.
   Obstacles along(double length) const;
   // Returns those between two world positions. The less certain one has the root mean square error `sigma`
   // [m].
   Obstacles between(const Vector2& a, const Vector2& b, double sigma = 0.0) const;
-  // Returns the variance [m^2] of the random part of their excess.
-  double variance_behind(const Obstacles& obstacles, const ObstacleExcess& excess) const;
 };
 
 // Returns how many successive ranges share one excess, if the link's ends `travel` so far [m] between two.

@@ -79,7 +79,7 @@ struct SourceModel {
   double link_offset;        // the variance of a link's drifting offset, beyond the offsets of its members
   bool starts_cluttered;     // whether an earlier track has found clutter
   double usual_slow;         // the slow variance of typical sensors, if the poses can hide a part of it
-  std::optional<Site> site;  // of ranges among mapped or declared obstacles
+  std::optional<Site> site;  // of ranges on a site with a map
   int obstacle_excess;  // the parameter by which the mean excess of an obstacle differs from the typical one
 };
 

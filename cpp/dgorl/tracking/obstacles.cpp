@@ -45,7 +45,7 @@ std::pair<Vector2, double> locate_in_world(const Mixture& mixture, const SensorP
 
 Obstacles find_obstacles(const Mixture& mixture, const Observation& z, const SourceModel& source) {
   const Hypothesis& best = mixture.best();
-  if (!source.site->map || !mixture.has_world)
+  if (!mixture.has_world)
     return source.site->along((best.position(z.b.member) - best.position(z.a.member)).norm());
   const auto [a, sigma_a] = locate_in_world(mixture, z.a, source.delay);
   const auto [b, sigma_b] = locate_in_world(mixture, z.b, source.delay);
@@ -73,7 +73,7 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   if (!source.site) return {};
   LinkObstacles out;
   out.present = find_obstacles(mixture, z, source);
-  out.variance = source.site->variance_behind(out.present, estimate_excess(mixture, mixture.best(), source));
+  out.variance = estimate_excess(mixture, mixture.best(), source).variance_behind(out.present);
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;
   if (!is_continued) return out;
@@ -91,8 +91,7 @@ void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceMode
                    const Obstacles& obstacles, Expectation& expected) {
   expected.residual -= estimate_excess(mixture, h, source).mean * obstacles.count;
   // A team that awaits its world pose takes the mean as given. Its errors must not correlate with that mean.
-  if (obstacles.is_mapped || obstacles.shows_excess)
-    expected.row.add(mixture.state_of(source.obstacle_excess), obstacles.count);
+  if (obstacles.is_mapped) expected.row.add(mixture.state_of(source.obstacle_excess), obstacles.count);
 }
 
 double mean_clutter_variance(const Mixture& mixture, std::size_t source) {

@@ -1,5 +1,5 @@
-// The obstacles that the tracker expects on a link. On a site with a map or with declared obstacles, they
-// follow obstacles/site.hpp. On any other site, the tracker can only suspect clutter.
+// The obstacles that the tracker expects on a link. On a site with a map, they follow obstacles/site.hpp.
+// On any other site, the tracker can only suspect clutter.
 //
 // Clutter is many thin obstacles, such as rows of racks. Each adds too little to a range for its onset to
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale

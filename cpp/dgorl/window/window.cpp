@@ -290,8 +290,7 @@ void Window::discount_obstacles(const Source& source, Measurements& ranges) cons
     return Pose(initial[ends.pose[k]].data()).transform(ends.at[k].head<2>());
   };
   const ObstacleStatistics& statistics = site.model.statistics;
-  const double longest_run =
-      site.is_located && site.model.map ? statistics.longest_run : statistics.longest_searched_run;
+  const double longest_run = site.is_located ? statistics.longest_run : statistics.longest_searched_run;
   std::map<std::pair<int, int>, double> last_stamps;
   for (std::size_t k = 0; k < ranges.stamp.size(); ++k) {
     const double planar =
@@ -303,7 +302,7 @@ void Window::discount_obstacles(const Source& source, Measurements& ranges) cons
     const double gap = ranges.stamp[k] - std::exchange(last_stamp, ranges.stamp[k]);
     const double speed = ranges.a.twist[k].head<2>().norm() + ranges.b.twist[k].head<2>().norm();
     const double run = std::min(count_sharing(obstacles, speed * gap), longest_run);
-    const double sigma = std::sqrt(run * site.model.variance_behind(obstacles, site.excess));
+    const double sigma = std::sqrt(run * site.excess.variance_behind(obstacles));
     ranges.value[k] -= site.excess.mean * obstacles.count / source.unit;
     ranges.sigma[k] = std::hypot(ranges.sigma[k], sigma / source.unit);
   }

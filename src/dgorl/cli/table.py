@@ -116,8 +116,9 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     if not has_wrong_scale:  # One wrong odometry scale makes the sensors of the whole team look noisy.
         yield from describe_odometry(summary.get("odometry", {}))
         yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
-        blocked = describe_blocked_ranges(blocked_share(links), summary.get("configuration"))
-        yield from (as_sentences(what, advice) for what, advice in blocked)
+        has_map = bool(summary.get("configuration", {}).get("site_map"))
+        blocked = describe_blocked_ranges(blocked_share(links), has_map=has_map)
+        yield from (as_sentences(f"between located robots, {what}", advice) for what, advice in blocked)
     yield from describe_excess(calibration)
     yield from (f"{line}." for line in describe_outlier_links(links))
     if wrong := summary.get("wrong_settings"):

@@ -22,6 +22,7 @@ REPORTED_OUTLIER_FRACTION = 0.15
 MIN_MEASUREMENTS = 20
 """A link with fewer measurements than this is not reported."""
 
+SET_SITE_MAP = "set `site_map` to the occupancy map of the racks and walls"
 HARMFUL_BLOCKED_SHARE = 1 / 3
 """From this share of blocked ranges on, errors can reach meters and the ellipses are too small."""
 
@@ -110,11 +111,10 @@ def blocked_share(rows: Iterable[Mapping[str, Any]]) -> float:
     return float(blocked / (blocked + used)) if blocked + used >= MIN_MEASUREMENTS else 0.0
 
 
-def describe_blocked_ranges(share: float, settings: Mapping[str, Any] | None = None) -> list[tuple[str, str]]:
+def describe_blocked_ranges(share: float, *, has_map: bool = False) -> list[tuple[str, str]]:
     """Return an observation and advice if a notable share of the ranges was recognized as blocked.
 
-    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too. The advice depends
-    on what the ``settings`` already say about the site.
+    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too.
     """
     if share <= OBSTRUCTED_SHARE:
         return []
@@ -123,15 +123,8 @@ def describe_blocked_ranges(share: float, settings: Mapping[str, Any] | None = N
     if share < HARMFUL_BLOCKED_SHARE:
         what += ", and the true share can be several times as high"
         risk = f"if a third are blocked, {risk}"
-    return [(what, f"{risk}; give the radios line of sight, or {_suggest_site_setting(settings or {})}")]
-
-
-def _suggest_site_setting(settings: Mapping[str, Any]) -> str:
-    if settings.get("site_map"):
-        return "check that the site map shows all racks and walls"
-    if settings.get("obstacles"):
-        return "set `site_map` to the site's occupancy map"
-    return "among racks and walls, set `site_map` to the site's occupancy map, and without one, `obstacles: true`"
+    remedy = "check that the site map shows all racks and walls" if has_map else SET_SITE_MAP
+    return [(what, f"{risk}; give the radios line of sight, or {remedy}")]
 
 
 def describe_left_out(rows: Sequence[Mapping[str, Any]]) -> list[str]:

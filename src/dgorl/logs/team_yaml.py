@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
-from dgorl.configuration import FIX_SETTINGS, SITE_SETTINGS, Configuration, merge, suggest_setting, tags_in
+from dgorl.configuration import FIX_SETTINGS, Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
@@ -27,14 +27,14 @@ FORMAT_VERSION = 5
 
 A log gets the oldest version that can hold it. Version 2 added tags, measured positions, ``carried``, ``reference`` and
 the sensor settings that release 0.4.0 lacks. Version 3 added fixes with their settings, and ``motion.stays_when_off``.
-Version 4 added an operator's pose, and version 5 the settings ``site_map`` and ``obstacles``.
+Version 4 added an operator's pose, and version 5 the setting ``site_map``.
 """
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
     *("motion", "odometry", "devices", "corrections", "reference"),
     *FIX_SETTINGS,
-    *SITE_SETTINGS,
+    "site_map",
 )
 """The sections of the configuration that a log may contain."""
 KEYS = ("version", "robots", "epochs", "carried", "start", "start_stamp", *SECTIONS)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from dgorl.configuration import ANTENNA_MARK, FIX_SETTINGS, SITE_SETTINGS, overlay, tags_in
+from dgorl.configuration import ANTENNA_MARK, FIX_SETTINGS, overlay, tags_in
 
 Settings = Mapping[str, Any]
 
@@ -130,7 +130,7 @@ def is_newer_than_0_8(settings: Settings) -> bool:
 
 def is_newer_than_0_9(settings: Settings) -> bool:
     """Return whether version 0.9.0 would reject nested settings, so that a file with them needs a later format."""
-    return any(name in settings for name in SITE_SETTINGS)
+    return "site_map" in settings
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

@@ -223,7 +223,7 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     what = f"the ranges{f' of {culprit}' * bool(culprit)} do not fit the odometry, and no repair explains that"
     advice = (
         "check the encoders, the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna "
-        "positions, and let `dgorl calibrate` measure the noise; among racks and walls, set `site_map` or `obstacles`"
+        "positions, and let `dgorl calibrate` measure the noise; among racks and walls, set `site_map`"
     )
     yield Finding(AREA, Level.PROBLEM if grade is Grade.MISFIT else Level.WARNING, what, advice)
 
@@ -232,7 +232,7 @@ def _describe_obstacles(fits: Sequence[Fit], configuration: Configuration) -> It
     """Report blocked ranges, which the tracker explains so well that they still fit the odometry."""
     shares = [1 - clear for fit in fits for clear in fit.clear_shares.values()]
     share = sum(shares) / max(len(shares), 1)
-    for what, advice in describe_blocked_ranges(share, vars(configuration)):
+    for what, advice in describe_blocked_ranges(share, has_map=configuration.site_map is not None):
         yield (warning if share >= HARMFUL_BLOCKED_SHARE else note)(AREA, what, advice)
 
 

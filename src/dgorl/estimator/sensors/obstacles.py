@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dgorl import _core
-from dgorl.configuration import Configuration, expects_obstacles, site_map_of
+from dgorl.configuration import Configuration, site_map_of
 from dgorl.estimator.sensors.parameter import Parameter, ParameterModel
 from dgorl.estimator.sensors.statistics import ObstacleStatistics
 
@@ -14,8 +14,6 @@ PARAMETERS = {EXCESS.name: ParameterModel()}
 
 
 def build_site(configuration: Configuration, statistics: ObstacleStatistics) -> _core.Site | None:
-    """Return the core's model of the obstacles, or None if the settings neither map nor declare any."""
-    if not expects_obstacles(configuration):
-        return None
+    """Return the core's model of the obstacles, or None without a site map."""
     site_map = site_map_of(configuration)
-    return _core.Site(statistics, None if site_map is None else site_map.obstacles)
+    return None if site_map is None else _core.Site(statistics, site_map.obstacles)

@@ -344,7 +344,7 @@ class ObstacleStatistics:
     excess_sigma_m: float = 0.12  # chosen
     """The prior of a site's mean excess of one obstacle. In a real hall, each loaded rack adds 0.22 to 0.25 m."""
     mapped_spread: float = 2.0  # measured
-    """The variance of one obstacle's excess, divided by its squared mean. Those racks have 1.8 to 2.6."""
+    """The variance of one obstacle's excess, divided by its squared mean. Those racks have 1.9 to 3.1."""
     mapped_travel_m: float = 3.0  # chosen
     """The excess decorrelates while both ends of its link together travel this far."""
     blur_m: float = 0.15  # chosen
@@ -355,16 +355,16 @@ class ObstacleStatistics:
     """Only world positions that are this certain show the mean excess."""
     clear_length_m: float = 3.0  # chosen
     spacing_m: float = 10.0  # fitted
-    """Without a map, a link is clear up to the first length, and then meets an obstacle once in the second."""
+    """Without a world pose, a link is clear up to the first length, and then meets an obstacle once in the second."""
     largest_count: float = 1.0  # fitted
     """The expected number stops there, because a long range arrives only through few obstacles, as along an aisle."""
     unmapped_spread: float = 3.0  # chosen
     unmapped_travel_m: float = 12.0  # chosen
-    """The spread and the travel without a map. They include the error of the number of obstacles."""
+    """The spread and the travel without a world pose. They include the error of the number of obstacles."""
     longest_run: float = 20.0  # chosen
     """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
     longest_searched_run: float = 10.0  # chosen
-    """That limit in a graph that cannot use a map. The search needs the changes of a range, which the excess keeps."""
+    """That limit in a graph without world poses. The search needs the changes of a range, which the excess keeps."""
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ from functools import cached_property
 from math import hypot, log, sqrt
 from typing import NamedTuple
 
-from dgorl.configuration import Configuration, DeclaredType, Motion, expects_obstacles, supplied_names
+from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.calibration.priors import DECLARED_SHARE, Provenance
 from dgorl.estimator.sensors.models import (
     CORRELATIONS,
@@ -135,8 +135,8 @@ class TeamPriors:
         return dict((*self._odometry_priors(), *self._sensor_priors()))
 
     def site_parameters(self) -> dict[Parameter, ClassPriors]:
-        """Return the prior of the excess of an obstacle, if the site has any."""
-        if not expects_obstacles(self.configuration):
+        """Return the prior of the excess of an obstacle, if the site has a map."""
+        if self.configuration.site_map is None:
             return {}
         prior = Prior(self._spread(EXCESS.name).shared ** 2)
         return {EXCESS: ClassPriors(None, (prior,) * len(self.probabilities))}

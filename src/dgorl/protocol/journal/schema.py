@@ -45,7 +45,7 @@ FIXES_VERSION = 5
 OPERATOR_POSE_VERSION = 6
 """The version of a journal with a thinned update, or with a setting or a bundle format that release 0.8.0 lacks."""
 NEWEST_VERSION = 7
-"""The version of a journal with a site map, or with another setting that release 0.9.0 lacks."""
+"""The version of a journal with the setting ``site_map``."""
 
 THINNED = 0
 """Among the entry numbers of an update, this says that its bundles were thinned."""
