@@ -14,12 +14,14 @@ from dgorl.live.agent.sensor_lines import dock_line
 from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.log import in_order
+from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.protocol.bundles.keys import generate
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
 from tests.support.driven import LOCATED, true_relative
 from tests.support.errands import circles, errand_log, rest
 from tests.support.live.lab import Lab
+from tests.support.site_maps import map_of
 
 pytestmark = pytest.mark.long
 
@@ -270,3 +272,20 @@ def test_the_world_follows_a_new_survey_of_the_docks(tmp_path, history):
     for robot in ("r1", "r3"):
         assert lab.reports[robot][-1].team_pose.pose[:2] == pytest.approx(moved[robot][:2], abs=0.5)
     assert_repeatable(lab, "r1")
+
+
+def test_a_journal_holds_each_site_map_and_the_excess_that_was_learned_on_it(tmp_path):
+    lab = parked_lab(tmp_path)
+    write_map(map_of((3, 0, 4, 8)), tmp_path)
+    reload(lab, {"site_map": tmp_path / MAP_FILE})
+    (tmp_path / MAP_FILE).unlink()
+    lab.run(PARKED + 15)
+    reload(lab, {})
+    assert "obstacle_excess" in lab.agents["r1"].journal.state.calibration[""]
+    lab.run(PARKED + 30)
+    reload(lab, {"site_map": map_of((5, 0, 6, 8))})
+    assert "obstacle_excess" not in lab.agents["r1"].journal.state.calibration[""]
+    lab.run(PARKED + 40)
+    assert_repeatable(lab, "r1")
+    with closing(sqlite3.connect(tmp_path / "r1.journal")) as database:
+        assert database.execute("PRAGMA user_version").fetchone() == (7,)

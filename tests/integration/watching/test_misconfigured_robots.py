@@ -11,7 +11,9 @@ from dgorl.cli.watch_table import remarks
 from dgorl.live.transport.transport import WATCHED
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.bundles.keys import generate
+from tests.support.live.memory import MemoryTransport
 from tests.support.live.watched_team import ROBOTS, STEP, started
+from tests.support.site_maps import map_of
 
 
 def test_robot_with_another_key_is_reported_and_its_data_ignored(lab: type) -> None:
@@ -147,3 +149,16 @@ def test_conflicting_bundles_are_reported(lab: type) -> None:
     team.run(10.0)
     assert team.agents["r2"].warnings
     assert {"r2"} <= set(team.agents["r1"]._gossip.live(team.air.now))
+
+
+def test_different_site_maps_are_reported_but_do_not_split_the_team(lab: type, monkeypatch) -> None:
+    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
+    usual, other = map_of((3, 0, 4, 8)), map_of((5, 0, 6, 8))
+    team = started(lab(site_map=usual), "r1")
+    assert not any("site map" in each for each in team.problems())
+    for robot, site_map in (("r2", other), ("r3", None)):
+        team.start(robot, replace(team.file, configuration=replace(team.file.configuration, site_map=site_map)))
+    team.run(4.0)
+    what = f"the site maps differ ({usual.digest} on r1, this machine; {other.digest} on r2; none on r3)"
+    assert team.problems() == [what]
+    assert any(what in line for line in remarks(team.state()))

@@ -1,0 +1,109 @@
+"""Robots circle in rooms whose walls lengthen each range by a known amount."""
+
+from cmath import rect
+from functools import cache
+from itertools import combinations
+from math import pi
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import dgorl
+from dgorl import Log, Odometry, Range
+from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
+from dgorl.evaluation.records import collect
+from dgorl.evaluation.sensors import as_rows
+from dgorl.logs.log import in_order
+from dgorl.measurements import Start
+from tests.support.site_maps import map_of
+
+MAP = map_of((6.9, 0, 7.1, 10), (13.9, 0, 14.1, 10))
+ANCHORS = {"a1": 1 + 1j, "a2": 1 + 9j, "a3": 10 + 1j, "a4": 19 + 9j, "a5": 19 + 1j}
+RADIUS = 1.5
+
+
+@cache
+def rooms(robots, excess, seconds=40, has_anchors=False):
+    """Return a log without noise. The robots take the three rooms in turn."""
+    rates = {f"r{k + 1}": 0.3 + 0.07 * (k % 5) for k in range(robots)}
+    stamps = np.arange(0.0, seconds + 0.1, 0.5).tolist()
+    anchors = ANCHORS if has_anchors else {}
+    paths = {name: [at] * len(stamps) for name, at in anchors.items()}
+    truth = {}
+    for k, (name, rate) in enumerate(rates.items()):
+        center = complex(3.5 + 7 * (k % 3), 2 + 3.7 * k % 6)
+        angles = k + rate * np.array(stamps)
+        paths[name] = [center + rect(RADIUS, angle) for angle in angles]
+        truth[name] = np.column_stack([stamps, np.real(paths[name]), np.imag(paths[name]), angles + pi / 2])
+    measurements = [Odometry(name, t - 0.5, t, RADIUS * rate, rate) for name, rate in rates.items() for t in stamps[1:]]
+    for a, b in (pair for pair in combinations(paths, 2) if pair[1] in rates):
+        for t, p, q in list(zip(stamps, paths[a], paths[b], strict=True))[1:]:
+            walls = abs(p.real // 7 - q.real // 7)
+            measurements.append(Range(b, a, t, abs(p - q) + excess * walls, 0.05))
+    starts = {name: Start(0.0, tuple(rows[0, 1:].tolist())) for name, rows in truth.items()}
+    settings = {"site_map": MAP, "period": 5.0, "beacons": {name: [at.real, at.imag] for name, at in anchors.items()}}
+    return Log(Path("rooms"), tuple(rates), in_order(measurements), truth, starts, settings, {})
+
+
+def replay(log, method=dgorl.localize, **settings):
+    return collect(method(log, settings, initial="known", egos=["r1"]), log.truth)
+
+
+def learned_excess(records):
+    return next((each.value for each in records.calibrations[-1].parameters if each.name == "obstacle_excess"), None)
+
+
+def distance_error(records):
+    """Return the largest error of the last distances from r1."""
+    return max(abs(np.hypot(*each.pose[-1, :2]) - np.hypot(*each.truth[-1, :2])) for each in records.between_robots())
+
+
+@pytest.mark.parametrize("excess", [0.0, 0.3])
+@pytest.mark.parametrize("robots", [4, *(pytest.param(each, marks=pytest.mark.long) for each in (10, 14, 26))])
+def test_a_team_of_any_size_learns_the_excess_of_a_wall(robots, excess):
+    records = replay(rooms(robots, excess))
+    assert learned_excess(records) == pytest.approx(excess, abs=0.06)
+    assert distance_error(records) < 0.15
+
+
+def test_ranges_to_anchors_show_the_excess():
+    assert learned_excess(replay(rooms(1, 0.3, 80, has_anchors=True))) == pytest.approx(0.3, abs=0.06)
+
+
+def test_only_a_site_with_a_map_has_the_parameter():
+    assert learned_excess(replay(rooms(4, 0.3), site_map=None)) is None
+
+
+@pytest.mark.long
+def test_a_team_without_a_world_pose_is_located_and_keeps_the_typical_excess():
+    log = rooms(4, 0.2, 60)
+    records = collect(dgorl.localize(log, initial="unknown", egos=["r1"]), log.truth)
+    assert all(pair.located[-1] for pair in records.between_robots())
+    assert learned_excess(records) == pytest.approx(0.2)
+
+
+@pytest.mark.parametrize("settings", [{"optimize": "every_update"}, {"calibration": False}, {"calibration": "priors"}])
+def test_every_mode_subtracts_the_typical_excess(settings):
+    assert distance_error(replay(rooms(4, 0.2), **settings)) < 0.05
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("excess", [0.0, 0.3])
+def test_smoothing_uses_the_learned_excess(excess):
+    records = replay(rooms(4, excess), dgorl.smooth)
+    assert learned_excess(records) == pytest.approx(excess, abs=0.06)
+    assert distance_error(records) < 0.15
+
+
+def test_the_update_period_does_not_change_the_estimate():
+    rare, frequent = (replay(rooms(4, 0.3), period=period).pairs["r1", "r3"] for period in (5.0, 1.0))
+    np.testing.assert_array_equal(rare.pose[-1], frequent.pose[-1])
+
+
+def test_results_name_the_blocked_links_and_the_excess():
+    records = replay(rooms(4, 0.2))
+    *_, blocked = find_mapped_links(records, MAP)
+    assert set(combinations(("r1", "r2", "r3", "r4"), 2)) - blocked == {("r1", "r4")}
+    (sentence,) = describe_excess(as_rows(records.calibrations[-1]))
+    assert "lengthens a range by 0.20 ±" in sentence
