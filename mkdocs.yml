@@ -76,6 +76,7 @@ nav:
       - how-to/first-day.md
       - how-to/operate-a-fleet.md
       - how-to/connect-radios.md
+      - how-to/site-map.md
       - how-to/team-frame.md
       - how-to/stop-a-lost-robot.md
       - how-to/smooth.md
