@@ -15,7 +15,16 @@ from rich.console import Console
 from rich.progress import track
 from threadpoolctl import threadpool_limits
 
-from benchmarks.gate.comparison import FIGURES, Change, Results, compare, most_changed, score_changes
+from benchmarks.gate.comparison import (
+    FIGURES,
+    Change,
+    Results,
+    compare,
+    compare_recordings,
+    most_changed,
+    score_changes,
+)
+from benchmarks.gate.recorded import FAMILY, RECORDED, find_recorded, load_team
 from benchmarks.gate.results import STORED, Result, measure, read, write
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN, GateTeam, draw_round
 from benchmarks.tables import number
@@ -32,7 +41,9 @@ LEAST_TEAMS = 8
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the gate, and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.gate", description=__doc__)
-    parser.add_argument("--only", nargs="+", metavar="NAME", help=f"Teams, or families: {', '.join(FAMILIES)}.")
+    parser.add_argument(
+        "--only", nargs="+", metavar="NAME", help=f"Teams, or families: {', '.join(FAMILIES)}, {FAMILY}."
+    )
     parser.add_argument("--renew", action="store_true", help="Store the new results, whether or not they are worse.")
     parser.add_argument("--stored", type=Path, default=STORED, metavar="FILE", help="The file of stored results.")
     parser.add_argument("--logs", type=Path, metavar="FOLDER", help="Write the teams' logs instead of replaying them.")
@@ -49,14 +60,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if any(given.rounds) and given.stored == STORED and given.logs is None:
         parser.error("further rounds need a file of their own. Add --stored FILE, and --renew before your change.")
     drawn = [team for number in dict.fromkeys(given.rounds) for team in draw_round(number)]
-    if unknown := set(given.only or ()) - {*FAMILIES, *(team.name for team in drawn)}:
+    if 0 in given.rounds:
+        drawn = [*RECORDED, *drawn]
+    if unknown := set(given.only or ()) - {*FAMILIES, FAMILY, *(team.name for team in drawn)}:
         parser.error(f"no family or team is called {', '.join(sorted(unknown))}. {given.stored} lists the teams.")
     teams = [team for team in drawn if not given.only or {team.name, team.family} & set(given.only)]
+    if absent := [team for team in teams if team in RECORDED and team not in find_recorded()]:
+        print(f"These teams are skipped, because DGORL_DATA lacks them: {', '.join(team.name for team in absent)}.")
+        teams = [team for team in teams if team not in absent]
     try:
         if given.logs is None:
             return _run(teams, given.stored, given.jobs, renews=given.renew, has_placebo=given.placebo)
         for team in teams:
-            write_folder(team.simulate(), folder := given.logs / team.name)
+            write_folder(load_team(team), folder := given.logs / team.name)
             print(folder)
     except (DgorlError, OSError) as error:
         print(f"error: {error}", *getattr(error, "__notes__", ()), file=sys.stderr)
@@ -81,7 +97,7 @@ def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool, has_
         return 0
     print("The gate fails." if losses else "The gate passes: no loss is significant.")
     if len(teams) < LEAST_TEAMS:
-        print(f"Fewer than {LEAST_TEAMS} teams can never fail it, so read their figures.")
+        print(f"Fewer than {LEAST_TEAMS} simulated teams can never fail it, so read their figures.")
     return int(bool(losses))
 
 
@@ -102,8 +118,9 @@ def _prepare_worker(is_placebo: bool) -> None:
 
 def _sort_by_round(results: Results) -> dict[str, Result]:
     """Return the results in the order of their teams, without those of teams that the gate lacks."""
-    rounds = sorted({int(name.split("/")[1]) // ROUND_SPAN for name in results})
-    names = (team.name for round_number in rounds for team in draw_round(round_number))
+    rounds = sorted({int(name.split("/")[1]) // ROUND_SPAN for name in results if not name.startswith(FAMILY)})
+    names = [team.name for round_number in rounds for team in draw_round(round_number)]
+    names += [team.name for team in RECORDED]
     return {name: results[name] for name in names if name in results}
 
 
@@ -137,7 +154,9 @@ def report(before: Results, after: Results) -> list[Change]:
     for each in losses:
         change = _cell(each.before, each.after)
         print(f"Loss in {each.family} teams: {each.figure.title} {change}, p = {each.p_value:.4f}.")
-    return losses
+    for each in (of_recordings := list(compare_recordings(before, after))):
+        print(f"Loss in {each.family}: {each.figure.title} {_cell(each.before, each.after)}.")
+    return losses + of_recordings
 
 
 def _cells_of_team(before: Result, after: Result) -> list[str]:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from benchmarks.gate.recorded import RECORDED
 from benchmarks.gate.results import Result
 from dgorl.se2 import Array
 
@@ -19,6 +20,8 @@ LEVEL, FAMILY_LEVEL = 0.005, 0.001
 """The significance levels for all teams and for one family. There are many families, so theirs is lower."""
 PERMUTATIONS = 20_000
 NOMINAL_COVERAGE = 0.95
+LEAST_RECORDED_LOSS = {"score": 0.3, "located": 0.05, "coverage": 0.05}
+"""There are too few real teams for the permutation test, so each must stay within these losses."""
 
 Results = Mapping[str, Result]
 
@@ -77,6 +80,15 @@ def compare(before: Results, after: Results) -> Iterator[Change]:
             p_value = permutation_test(losses)
             is_loss = bool(p_value <= (LEVEL if family == ALL else FAMILY_LEVEL) and losses.mean() >= figure.least_loss)
             yield Change(family, figure, float(figure.pool(old)), float(figure.pool(new)), p_value, is_loss)
+
+
+def compare_recordings(before: Results, after: Results) -> Iterator[Change]:
+    """Yield the large losses of single real teams. The family of each is the team's name."""
+    for name in (team.name for team in RECORDED if team.name in after):
+        for figure in (each for each in FIGURES if each.field in LEAST_RECORDED_LOSS):
+            old, new = (_column(results, [name], figure) for results in (before, after))
+            if (figure.loss(new) - figure.loss(old))[0] >= LEAST_RECORDED_LOSS[figure.field]:
+                yield Change(name, figure, float(figure.pool(old)), float(figure.pool(new)), np.nan, True)
 
 
 def score_changes(before: Results, after: Results) -> dict[str, tuple[float, float]]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks import tracker_alone
+from benchmarks.gate.recorded import RECORDED, load_team
 from benchmarks.gate.restart import replay_with_restart
 from benchmarks.gate.teams import TRACKER, GateTeam
 from benchmarks.population import judge
@@ -37,7 +38,7 @@ class Result(NamedTuple):
 def measure(team: GateTeam, log: Log | None = None) -> Result:
     """Replay a team, and return its figures over all pairs, rounded as they are stored. ``log`` saves simulating it."""
     try:
-        log = log or team.simulate()
+        log = log or load_team(team)
         result = _score_tracker(team, log) if team.initial == TRACKER else _score_pairs(_replay(team, log))
     except Exception as error:
         raise RuntimeError(f"The team {team.name} has failed.") from error
@@ -53,12 +54,15 @@ def _replay(team: GateTeam, log: Log) -> list[PairRecord]:
     """Return the records of the pairs that a team's family is about."""
     if team.family == "restored":
         return collect(replay_with_restart(log, team.initial, PERIOD_S), log.truth).between_robots()
+    if recording := RECORDED.get(team):
+        pairs = run(log, team.initial, egos=recording.egos, period=PERIOD_S).between_robots()
+        return [pair for pair in pairs if pair.peer in (recording.peers or log.robots)]
     records = run(log, team.initial, period=PERIOD_S)
     pairs = records.between_robots()
     if team.family == "tags":  # The robots would outnumber the tag.
         tag = max((pair.peer for pair in pairs), key=lambda name: (name.startswith("p"), name))
         return [pair for pair in pairs if pair.peer == tag]
-    has_world = team.family.endswith("fixes") or team.family == "anchors"
+    has_world = team.family.endswith(("fixes", "map")) or team.family == "anchors"
     return list(records.pairs.values()) if has_world else pairs
 
 

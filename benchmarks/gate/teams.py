@@ -11,6 +11,7 @@ from benchmarks import faults, shifts, tag_population, teams
 from benchmarks.gate import mishaps
 from benchmarks.population import Team, draw_team
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
+from dgorl.occupancy.grid import OccupancyMap
 
 DURATION_S, MOST_ROBOTS = 80.0, 4
 """Most families are this short and small, so that more teams fit into the gate's time."""
@@ -35,10 +36,12 @@ class GateTeam(NamedTuple):
     family: str
     number: int
     initial: str
+    recording: str = ""
+    """The name of a real team, which replaces its number."""
 
     @property
     def name(self) -> str:
-        return f"{self.family}/{self.number}/{self.initial}"
+        return f"{self.family}/{self.recording or self.number}/{self.initial}"
 
     def simulate(self) -> Log:
         """Return the team's log with ground truth."""
@@ -204,6 +207,26 @@ def _measured_racks(number: int) -> Log:
     return _run_errands(number, ERRANDS_S, racks=1.0, rack_excess=0.24, rack_spread=0.4)
 
 
+def _building(number: int, **changes: object) -> Log:
+    """Simulate errands among measured racks. Fixes of the first robot tie the team to the site map."""
+    racks = {"racks": 1.0, "rack_excess": 0.24, "rack_spread": 0.4}
+    return _run_errands(number, DURATION_S, fixes=("map",), **racks, **changes)
+
+
+def _wrong_map(number: int) -> Log:
+    """Give a team a map that is shifted, one whose racks run the other way, or one of racks below its radios."""
+    log = _building(number, declare_map=True)
+    right = log.configuration["site_map"]
+    if number % 3 == 0:
+        wrong = OccupancyMap.from_cells(right.cells(), right.resolution, (0.4, 0.4, 0.0))
+    elif number % 3 == 1:
+        wrong = OccupancyMap.from_cells(right.cells().T, right.resolution, right.origin)
+    else:
+        log = _run_errands(number, DURATION_S, fixes=("map",))
+        wrong = right
+    return replace(log, configuration={**log.configuration, "site_map": wrong})
+
+
 def _fixes(number: int) -> Log:
     return _run_errands(number, ERRANDS_S, fixes=(("docks", "map", "lost", "gnss")[number % 4],))
 
@@ -307,6 +330,9 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "column": _column,
     "lanes": _lanes,
     "racks": _measured_racks,
+    "right_map": lambda number: _building(number, declare_map=True),
+    "wrong_map": _wrong_map,
+    "no_map": _building,
     "fixes": _fixes,
     "stays": _staying,
     "restored": lambda number: _run_errands(number, ERRANDS_S),
@@ -343,6 +369,9 @@ TEAMS = (
     *_series("column", 2104, 12, TRACKER),
     *_series("lanes", 2200, 12, TRACKER),
     *_alternating("racks", 2300, 12),
+    *_alternating("right_map", 4100, 12),
+    *_alternating("wrong_map", 4100, 12),
+    *_alternating("no_map", 4100, 12),
     *_series("fixes", 2400, 12, "unknown"),
     *_alternating("stays", 2500, 8),
     *_alternating("restored", 2600, 8),

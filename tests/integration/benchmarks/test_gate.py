@@ -9,7 +9,8 @@ import numpy as np
 import pytest
 from benchmarks.gate import results
 from benchmarks.gate.__main__ import main
-from benchmarks.gate.comparison import compare, most_changed, permutation_test, score_changes
+from benchmarks.gate.comparison import compare, compare_recordings, most_changed, permutation_test, score_changes
+from benchmarks.gate.recorded import RECORDED
 from benchmarks.gate.results import Result
 from benchmarks.gate.teams import FAMILIES, TEAMS, draw_round
 from benchmarks.scoring import has_wrong_distance, log_losses, typical_error
@@ -117,8 +118,16 @@ def test_a_placebo_changes_the_scores_of_new_teams_but_not_what_is_stored(tmp_pa
     assert "0 of 2 teams have changed" in capsys.readouterr().out
 
 
+def test_one_real_team_that_loses_six_points_of_coverage_is_a_loss():
+    name = next(iter(RECORDED)).name
+    before = results.Result(0.0, 0.3, 0.9, 0.9, 0.0, 0.0)
+    assert not list(compare_recordings({name: before}, {name: before._replace(coverage=0.88)}))
+    (loss,) = compare_recordings({name: before}, {name: before._replace(coverage=0.84)})
+    assert (loss.family, loss.figure.field) == (name, "coverage")
+
+
 def test_every_team_has_a_stored_result():
-    assert list(results.read(results.STORED)) == [team.name for team in TEAMS]
+    assert list(results.read(results.STORED)) == [team.name for team in (*TEAMS, *RECORDED)]
     assert {team.family for team in TEAMS} == set(FAMILIES)
 
 

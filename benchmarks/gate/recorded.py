@@ -1,0 +1,37 @@
+"""The gate's recordings of whole real teams, which it replays if the folder ``DGORL_DATA`` has them."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from benchmarks.gate.teams import GateTeam
+from benchmarks.options import Options
+from benchmarks.recordings import RECORDINGS, load
+from dgorl import Log
+
+FAMILY = "recorded"
+_CHOSEN = {
+    "mrclam4": ("MRCLAM 4", "camera range"),
+    "mrclam6": ("MRCLAM 6", "camera range"),
+    "mrclam9": ("MRCLAM 9", "camera range and bearing"),
+    "tiers": ("TIERS", "UWB"),
+    "upf1": ("UPF 1", "UWB"),
+    "upf4": ("UPF 4", "UWB"),
+    "murp16": ("MURP 16", "UWB"),
+}
+_FROM_UNKNOWN_POSES = {(each.title, each.sensors): each for each in RECORDINGS if each.initial == "unknown"}
+RECORDED = {GateTeam(FAMILY, 0, "unknown", name): _FROM_UNKNOWN_POSES[row] for name, row in _CHOSEN.items()}
+
+
+def find_recorded() -> list[GateTeam]:
+    """Return the teams whose recordings are present."""
+    folder = os.environ.get("DGORL_DATA")
+    return [team for team, recording in RECORDED.items() if folder and Path(folder, recording.path).exists()]
+
+
+def load_team(team: GateTeam) -> Log:
+    """Return the log of any team of the gate, with its ground truth."""
+    if team not in RECORDED:
+        return team.simulate()
+    return load(RECORDED[team], Options(data=Path(os.environ["DGORL_DATA"])))
