@@ -13,6 +13,7 @@ from dgorl.errors import LogError
 from dgorl.logs import px4, ulog
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import normalized
+from dgorl.occupancy.files import list_map_files
 from dgorl.sensing.kinds import KINDS
 
 _STEMS: Mapping[str, str] = {
@@ -129,6 +130,8 @@ def _candidates(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
             report.unread[name] = _OTHER_DATA[suffix]
         elif normalized(path.stem) not in _DOCUMENTS:
             others.append(name)
+    maps = {file for name in others for file in list_map_files(folder / name)}  # A setting may name them.
+    others = [name for name in others if folder / name not in maps]
     if others:
         more = f" and {len(others) - 5} more" if len(others) > 5 else ""
         report.note(f"These files are not part of a log and are not read: {', '.join(others[:5])}{more}.")

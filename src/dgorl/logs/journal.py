@@ -69,7 +69,7 @@ def _doubt_completeness(journal: Contents) -> str:
     if journal.missing_end:
         return f"{journal.missing_end}; {COPY_ADVICE}"
     if not journal.has_mark:
-        return f"without a readable -mark file, it is unknown whether the journal has its end; {COPY_ADVICE}"
+        return f"without a readable -mark file, it is unknown whether the journal is complete; {COPY_ADVICE}"
     return ""
 
 

@@ -55,6 +55,16 @@ def read_map(path: Path) -> OccupancyMap:
     return OccupancyMap.from_cells(cells[::-1], description.resolution, description.origin, path.absolute())
 
 
+def list_map_files(path: Path) -> tuple[Path, ...]:
+    """Return a map's YAML file and its image, or nothing if the file is no map."""
+    try:
+        if path.suffix.lower() not in (".yaml", ".yml") or path.stat().st_size > size_limits.YAML_BYTES.maximum:
+            return ()
+        return path, _find_image(path.parent, _read_description(path).image)
+    except (OSError, LogError):
+        return ()
+
+
 def write_map(site_map: OccupancyMap, folder: Path) -> None:
     """Write the ``MAP_FILES`` into a folder. Raises OSError."""
     description = {

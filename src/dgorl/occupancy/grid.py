@@ -15,7 +15,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl import _core
+from dgorl import _core, se2
 from dgorl.errors import ConfigurationError
 from dgorl.io.size_limits import MAP_CELLS
 
@@ -87,6 +87,16 @@ class OccupancyMap:
                 part[:] = np.frombuffer(decompressor.decompress(rest, part.size), np.uint8).reshape(part.shape)
                 rest = decompressor.unconsumed_tail
         return cells
+
+    def are_free(self, positions: se2.Array) -> NDArray[np.bool_]:
+        """Return which world positions (N, 2) lie in a free cell of the grid."""
+        cells = self.cells()
+        at = se2.transform(se2.inverse(np.array(self.origin)), positions) / self.resolution
+        is_inside = ((at >= 0) & (at < cells.shape[::-1])).all(axis=1)
+        columns, rows = at[is_inside].astype(int).T
+        is_free = np.zeros(len(positions), bool)
+        is_free[is_inside] = cells[rows, columns] == FREE
+        return is_free
 
     @property
     def stored_bytes(self) -> int:

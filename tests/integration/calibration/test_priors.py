@@ -20,6 +20,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
 from dgorl.extreme_priors import explain_divergence
+from tests.support.site_maps import map_of
 from tests.support.teams import simulated
 
 SIGMAS = sorted({each.name for each in fields(Priors)} - {"path_loss_db"})
@@ -49,7 +50,7 @@ def test_a_supplied_prior_is_that_standard_deviation_everywhere(name, provenance
 @pytest.mark.parametrize("name", sorted(PARAMETERS.keys() - {"range_scale"}))
 def test_a_graph_has_the_priors_of_the_tracker(name):
     """Commands have only one class. The tracker keeps a pair's own offset with its link, so two pairs are compared."""
-    configuration = Configuration(odometry="commanded")
+    configuration = Configuration(odometry="commanded", site_map=map_of())
     tracked = tracker_priors(configuration)
     own = [each for each in tracked.parameters if each.name == name]
     own = own[: max(len(own[0].robots), 1)]

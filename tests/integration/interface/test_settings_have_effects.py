@@ -21,6 +21,7 @@ from dgorl.measurements import Movement, Range, known_at
 from dgorl.replay import known_starts
 from dgorl.sensing.fixes import dock_fix, project_gnss
 from tests.support.carts import cart_log
+from tests.support.site_maps import map_of
 
 TEAM: dict[str, Any] = {"robots": 3, "area": 8.0, "period": 0.2, "steps": 35, "seed": 1, "route": "warehouse"}
 
@@ -114,6 +115,7 @@ CHANGES: dict[str, dict[str, Any]] = {
         **{"ranging.scale": 1.02, "ranging.offset": 0.1, "ranging.sigma": 0.3, "ranging.thinning": 1.0},
         **{"bearings.offset": 0.1, "bearings.sigma": 0.2, "bearings.thinning": 1.0, "bearings.mirrored": True},
         **{"ranging.kernel": "none", "bearings.kernel": "none", "status.heading": 1e-3},
+        "site_map": map_of((3.9, 0, 4.1, 8), (0, 3.9, 8, 4.1)),
         "corrections": [{"sensors": ["range"], "ignore": ["r3"]}],
     },
     "gyro": {"motion.gyro_per_second": 0.01, "motion.gyro_per_radian": 0.1},

@@ -17,7 +17,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
 from dgorl.evaluation.records import PairRecord, Records, truth_at
-from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_odometry, find_usual_odometry
+from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.io.text import printable
@@ -97,6 +97,7 @@ def contents(
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
         "site_map": site_map and asdict(site_map),
+        "obstacle_note": " ".join(describe_excess(summary.get("calibration", ()))),
         "world_shares": _find_world_shares(records, stamps, is_expected="no_world_pose" in summary),
         "world_positions": {
             ego: {
@@ -145,6 +146,7 @@ def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
         *describe_late_ranges(summary.get("calibration", ())),
         *((each["what"], each["advice"]) for each in summary.get("diagnosis", ())),
         *((each["what"], each["advice"]) for each in summary.get("no_world_pose", ())),
+        *((each["what"], each["advice"]) for each in summary.get("misplaced_map", ())),
     ]
     return [
         *(f"Fault: {fault['what']}. To fix it, {fault['advice']}." for fault in summary.get("faults", ())),
@@ -366,8 +368,6 @@ def _encode_calibration(records: Records, start: float) -> dict[str, Any]:
         shown = {", ".join(owners) or "team": _columns(table) for owners, table in sorted(series.items())[:MAX_SERIES]}
         parameters[name] = {"title": title, "unit": unit, "nominal": nominal, "series": shown}
     notes = describe_odometry(find_usual_odometry(records.calibrations))
-    if records.calibrations:
-        notes = [*describe_excess(as_rows(records.calibrations[-1])), *notes]
     return {
         "t": [round(calibration.stamp - start, 3) for calibration in records.calibrations],
         "parameters": parameters,

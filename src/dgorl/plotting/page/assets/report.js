@@ -115,6 +115,8 @@ class Report {
     $("contacts-section").hidden = !checkpoints.length;
     $("links-section").hidden = !this.linkStates.length;
     $("calibration-section").hidden = !this.parameters.length;
+    $("obstacle-note").textContent = this.data.obstacle_note;
+    $("obstacle-note").hidden = !this.data.obstacle_note;
     $("calibration-notes").textContent = this.data.calibration.notes.join(" ");
   }
 
