@@ -29,6 +29,7 @@ from benchmarks import (
     real_teams,
     recordings,
     shifts,
+    site_maps,
     situations,
     smoothing,
     speed,
@@ -58,6 +59,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "stalls": stalls.measure,
     "shifts": shifts.measure,
     "fixes": fixes.measure,
+    "site_maps": site_maps.measure,
     "day": day.measure,
     "tags": tags.measure,
     "active": active.measure,
@@ -70,6 +72,7 @@ IN_MANUAL = {"real", "shifts", "day", "situations", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update"}
 TIMED = {
+    "site_maps",
     "claims",
     "day",
     "smoothing",
