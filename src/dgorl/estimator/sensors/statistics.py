@@ -340,7 +340,7 @@ class FilterStatistics:
 class ObstacleStatistics:
     """What racks and walls do to ranges. ``cpp/dgorl/obstacles/site.hpp`` describes the model."""
 
-    excess_m: float = 0.2  # measured
+    excess_m: float = 0.2  # chosen
     excess_sigma_m: float = 0.12  # chosen
     """The prior of a site's mean excess of one obstacle. In a real hall, each loaded rack adds 0.22 to 0.25 m."""
     mapped_spread: float = 2.0  # measured
@@ -354,10 +354,13 @@ class ObstacleStatistics:
     learning_sigma_m: float = 0.5  # chosen
     """Only world positions that are this certain show the mean excess."""
     clear_length_m: float = 3.0  # chosen
-    spacing_m: float = 10.0  # fitted
+    spacing_m: float = 10.0  # chosen
     """Without a world pose, a link is clear up to the first length, and then meets an obstacle once in the second."""
-    largest_count: float = 1.0  # fitted
-    """The expected number stops there, because a long range arrives only through few obstacles, as along an aisle."""
+    largest_count: float = 1.0  # chosen
+    """The expected number stops there, because a long range arrives only through few obstacles, as along an aisle.
+
+    Links of 14 to 20 m cross 0.5 obstacles on average in simulated warehouses, and 1.75 in hospitals.
+    """
     unmapped_spread: float = 3.0  # chosen
     unmapped_travel_m: float = 12.0  # chosen
     """The spread and the travel without a world pose. They include the error of the number of obstacles."""
