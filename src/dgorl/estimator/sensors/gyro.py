@@ -14,6 +14,9 @@ from itertools import accumulate
 from math import inf, pi, remainder, tau
 from typing import NamedTuple
 
+from msgspec import Struct
+from msgspec.structs import replace as revise
+
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings, presumed_turn_scale
 from dgorl.estimator.sensors.parameter import ParameterModel
@@ -80,11 +83,11 @@ class Undisturbed(NamedTuple):
     driven_s: float = 0.0
 
 
-class GyroState(NamedTuple):
+class GyroState(Struct, frozen=True):
     """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the odometry's.
 
     ``measured`` and ``reported`` are the sums of the heading changes according to the gyro and to the odometry,
-    weighted by the gyro's turn rate. Times are in seconds.
+    weighted by the gyro's turn rate. Times are in seconds. It is a struct, because each step copies it several times.
     """
 
     bias: float = 0.0
@@ -125,8 +128,8 @@ class GyroState(NamedTuple):
         if self.undisturbed is None:
             return self
         bias, variance, measured, reported, _ = self.undisturbed
-        state = self._replace(bias=bias, variance=variance, measured=measured, reported=reported, coasted_s=0.0)
-        return state._replace(undisturbed=None, window=None, check=self.check._replace(windows=()))
+        state = revise(self, bias=bias, variance=variance, measured=measured, reported=reported, coasted_s=0.0)
+        return revise(state, undisturbed=None, window=None, check=self.check._replace(windows=()))
 
     def faults(self, robot: str) -> list[SensorFault]:
         """Return what the checks have found."""
@@ -157,7 +160,7 @@ class GyroMemory:
         if self.settled is None:
             return state
         check = GyroCheck(self.scale * self.is_used, ratio=self.settled, settled=self.settled, has_turned=True)
-        return state._replace(bias=self.bias, scale=self.scale, check=check._replace(is_witnessed=self.is_witnessed))
+        return revise(state, bias=self.bias, scale=self.scale, check=check._replace(is_witnessed=self.is_witnessed))
 
 
 def build_context(
@@ -205,17 +208,17 @@ def fuse_odometry(
     """
     start, end = odometry.start, odometry.end
     if odometry.epoch != state.epoch:
-        state = state.after_kidnapping()._replace(epoch=odometry.epoch)
+        state = revise(state.after_kidnapping(), epoch=odometry.epoch)
     if context.motion.stays_when_off and start - state.reached > MAX_ODOMETRY_GAP_S:
-        state = state._replace(variance=GYRO.turn_on_bias**2)  # The gyro was switched off too.
+        state = revise(state, variance=GYRO.turn_on_bias**2)  # The gyro was switched off too.
     if state.breaks:
         odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
     raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
     if raw is None and (odometry.gyro_aided or state.first == inf):
         return odometry, state
     if state.first == inf:
-        state = state._replace(rested_at=inf)
-    state = state._replace(variance=state.variance + GYRO.bias_walk**2 * (end - start), first=min(state.first, start))
+        state = revise(state, rested_at=inf)
+    state = revise(state, variance=state.variance + GYRO.bias_walk**2 * (end - start), first=min(state.first, start))
     rate, missed = None, 0.0
     if raw is not None:
         own = samples[bisect_left(samples, (start,)) : bisect_left(samples, (end,))]
@@ -240,7 +243,7 @@ def _watch_for_repeats(
     run, duration, turn = state.run.extended(samples), odometry.end - odometry.start, _turn(odometry)
     if not run.is_suspect:
         measured, reported = state.measured + rate * rate * duration, state.reported + rate * turn
-        return state._replace(run=run, measured=measured, reported=reported), 0.0
+        return revise(state, run=run, measured=measured, reported=reported), 0.0
     # A noisy gyro may have saturated in its very first turn, whereas an ideal one shows the ratio at once.
     ratio = _wheel_ratio(state, GYRO.least_turning if run.is_noisy else GYRO.least_turning / 5)
     presumed = context.motion.angular_scale
@@ -248,9 +251,9 @@ def _watch_for_repeats(
     wheel_rate = min((scale * turn / duration for scale in scales), key=lambda each: abs(each - rate))
     compared = run.compared(odometry.end, duration, rate, wheel_rate)
     if not compared.is_stuck:
-        return state._replace(run=compared), 0.0
+        return revise(state, run=compared), 0.0
     stuck = run.since if state.stuck is None else state.stuck[0], compared
-    return state._replace(run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
+    return revise(state, run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
 
 
 def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
@@ -259,20 +262,20 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
     if not is_parked(odometry, GYRO.stationary_speed):
         if before is not None:
             before = before._replace(driven_s=before.driven_s + duration)
-            state = state._replace(undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
-        return state._replace(coasted_s=0.0) if state.coasted_s else state, rate
+            state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
+        return revise(state, coasted_s=0.0) if state.coasted_s else state, rate
     variance = state.variance + GYRO.noise_density**2 / duration
     if rate**2 <= GYRO.stationary_sigmas**2 * variance:
         gain = state.variance / variance
         bias, rested_at = state.bias + gain * rate, min(state.rested_at, odometry.end)
-        return state._replace(bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
+        return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
     before = before or Undisturbed(state.bias, state.variance, state.measured, state.reported)
-    state = state._replace(undisturbed=before._replace(driven_s=0.0))
+    state = revise(state, undisturbed=before._replace(driven_s=0.0))
     # Odometry that has never reported a turn may not measure turns at all.
     may_be_bias = abs(rate) < GYRO.largest_bias and (state.rested_at == inf or state.reported != 0)
     if may_be_bias and state.coasted_s >= GYRO.coasting_s:
-        return state._replace(bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0), 0.0
-    return state._replace(coasted_s=state.coasted_s + duration), rate
+        return revise(state, bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0), 0.0
+    return revise(state, coasted_s=state.coasted_s + duration), rate
 
 
 def _compare(
@@ -286,25 +289,25 @@ def _compare(
     used = presumed if fused is odometry else _turn(fused)
     window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used, context.presumed_scale)
     if window.start - state.reached > MAX_ODOMETRY_GAP_S:
-        state = state._replace(check=(check := check._replace(windows=())))
+        state = revise(state, check=(check := check._replace(windows=())))
     elif state.window is not None:
         window = state.window.joined(window)
     # Wheels that stand while the gyro turns may be frozen. Their window then also takes the steps that catch up.
     if 0.0 < state.coasted_s < GYRO.coasting_s:
-        state = state._replace(coasted_until=window.end)
+        state = revise(state, coasted_until=window.end)
     if window.end - max(window.start, state.coasted_until) < CHECK.window_s - 1e-3:
-        return fused, state._replace(window=window)
+        return fused, revise(state, window=window)
     new = check.after(window, odometry.robot, context, is_noisy=state.run.is_noisy)
-    state = state._replace(window=None, check=new)
+    state = revise(state, window=None, check=new)
     if new.scale == check.scale:
         return fused, state
     scale = new.scale or state.scale
     bias, variance = state.bias * scale / state.scale, GYRO.turn_on_bias**2
-    state = state._replace(scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0, undisturbed=None)
+    state = revise(state, scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0, undisturbed=None)
     before = (*check.windows, window)[-len(new.windows) :]
     errors = list(map(abs, accumulate(a.used - b.used for a, b in zip(new.windows, before, strict=True))))
     if CHECK.window_s * sum(error > GYRO.least_doubt for error in errors) > GYRO.longest_doubt_s:
-        return fused, state._replace(breaks=state.breaks + 1)
+        return fused, revise(state, breaks=state.breaks + 1)
     return _uncertain(odometry, used, min(errors[-1], pi)) if errors[-1] > GYRO.least_doubt else fused, state
 
 
