@@ -5,6 +5,7 @@
 - ``evidence``: the pipeline's tests, which only report what they find.
 - ``life_cycle``: the state of each robot and of its fixes, with one table of transitions each.
 - ``removal``: removes robots, and whatever their evidence has made worthless.
+- ``world_frame``: the record of the world frame, and the table by which world poses are given up.
 - ``parting``: divides a component whose groups have lost contact, and keeps their coarse poses in a coasting track.
 - ``search``: the pipeline's search step, whose merges start new tracks.
 - ``admission``: the one way into a track, which widens and judges proposed poses.

@@ -13,7 +13,6 @@ from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.follower import Follower, left_out_of
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.life_cycle.robots import Robots
-from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
@@ -24,6 +23,9 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.estimator.world_frame import (
+    WorldFrame,
+)
 from dgorl.runtime.deferred import cached
 
 
@@ -40,8 +42,7 @@ class Checkpoint:
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
     robots: Robots = field(default_factory=Robots)
     """The state of each robot in its life cycle."""
-    sources: Sources = field(default_factory=Sources)
-    """The same for the fixes of each robot."""
+    world: WorldFrame = field(default_factory=WorldFrame)
     formation: TeamFormation | None = None
     """The measurement graph of the team and its observability."""
     noise: Mapping[str, Noise] = field(default_factory=dict)
@@ -72,14 +73,6 @@ class Checkpoint:
     """Each robot's calibration when it was last proven."""
     radios: Radios = field(default_factory=Radios)
     """When each radio last had a range, and which ones have fallen silent."""
-    world_moved_by: tuple[str, ...] = ()
-    """If this checkpoint has given up the world frame, the robots whose fixes show another one."""
-    world_replaced_at: float = -inf
-    """When any world pose was last given up or replaced, in seconds."""
-    relocated: frozenset[SegmentKey] = frozenset()
-    """The segments whose world pose an operator or a correction has replaced since the previous checkpoint."""
-    ignored_poses: Mapping[str, float] = field(default_factory=dict)
-    """The timestamp of each robot's last pose from an operator, if that has had no effect."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 
@@ -144,9 +137,7 @@ class Checkpoint:
         """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
         if not self._follower:
             low = window_start(self.stamp, configuration.window)
-            follower = Follower(
-                self.stamp, self.tracks, low, self.robots, self.sources, self.alone, self.coasting, self.ignored_poses
-            )
+            follower = Follower(self.stamp, self.tracks, low, self.robots, self.world, self.alone, self.coasting)
             self._follower.append(follower)
         return self._follower[0]
 
@@ -172,6 +163,6 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
-            findings = self.tagged_robots, self.accidents, self.learned, self.world_replaced_at
+            findings = self.tagged_robots, self.accidents, self.learned, self.world.replaced_at
             self._sensors.append(Sensors(self.calibration, *noises, *findings))
         return self._sensors[0]

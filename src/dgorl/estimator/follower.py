@@ -15,13 +15,15 @@ from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
 from dgorl.estimator.graph.stretches import leave_out_blocked
 from dgorl.estimator.life_cycle.robots import Robots
-from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
+from dgorl.estimator.world_frame import (
+    WorldFrame,
+)
 
 
 @dataclass
@@ -35,11 +37,10 @@ class Follower:
     tracks: Sequence[Track]
     low: float
     robots: Robots
-    sources: Sources
+    world: WorldFrame
     alone: Sequence[Track] = ()
     """The tracks with one member, which serve only to locate tags."""
     coasting: Sequence[Track] = ()
-    ignored_poses: Mapping[str, float] = field(default_factory=dict)
     _outcomes: dict[int, FixOutcome] = field(default_factory=dict, init=False)
     """What the fixes up to each whole second have made of the tracks."""
     _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
@@ -70,7 +71,7 @@ class Follower:
         return self._outcomes.get(floor(now)) or self._begin_outcome(self.tracks)
 
     def _begin_outcome(self, tracks: Sequence[Track]) -> FixOutcome:
-        return FixOutcome(tracks, self.coasting, ignored_poses=self.ignored_poses)
+        return FixOutcome(tracks, self.coasting, self.world.begin_interval())
 
     def run(self, step: Step, failures: Failures) -> list[Run]:
         """Return each track at the time of ``step``. Initial poses and fixes start tracks at their own time."""
@@ -103,7 +104,7 @@ class Follower:
     def _apply_fixes(self, step: Step, outcome: FixOutcome, links: Sequence[Link], failures: Failures) -> FixOutcome:
         with failures.guard(key for key in step.segments if key.robot in step.view.fixes):
             step = replace(step, valid_from=self.robots.valid_from)
-            outcome = apply_fixes(step, outcome, links, self.robots, self.sources)
+            outcome = apply_fixes(step, outcome, links, self.robots)
         return outcome
 
     def _start(

@@ -8,16 +8,18 @@ from typing import NamedTuple
 
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.fixes.outcome import FixOutcome, select_in_world
+from dgorl.estimator.fixes.outcome import FixOutcome
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.jumps import add_jumps, add_tag_jumps
-from dgorl.estimator.life_cycle.sources import SourceEvidence
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.tags import find_tagged_robots, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
+from dgorl.estimator.world_frame import (
+    select_in_world,
+)
 
 
 class Followed(NamedTuple):
@@ -52,9 +54,9 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
     oldest = step.now - 2 * CHECKPOINT_INTERVAL
     restarted = {key for key, since in previous.robots.valid_from.items() if since >= oldest}
     # So are those of a component that has gained, lost or changed the world frame.
-    relocated = followed.outcome.relocated
+    world = followed.outcome.world.conclude(step.now)
     if step.view.has_fixes(previous.stamp - CHECKPOINT_INTERVAL, step.now):
-        restarted |= select_in_world(previous.tracks) ^ select_in_world(followed.tracks) | relocated
+        restarted |= select_in_world(previous.tracks) ^ select_in_world(followed.tracks) | world.relocated
     jumps = add_jumps(previous, followed.outcome, followed.runs, step.view.given.status)
     tracks = (track.slide_window(step, run.loaded) for run, track in zip(followed.runs, followed.tracks, strict=True))
     concluded = replace(
@@ -65,10 +67,7 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         hypothesis_sets=tuple(each for each in previous.hypothesis_sets if restarted.isdisjoint(each.segments)),
         robots=previous.robots.among(step.segments),
         jumps=add_tag_jumps(jumps, [*followed.runs, *followed.alone], step.view.given),
-        sources=previous.sources.after(SourceEvidence.WORLD_MOVED, (key.robot for key in relocated), step.now),
-        relocated=relocated,
-        ignored_poses=followed.outcome.ignored_poses,
-        world_replaced_at=step.now if relocated else previous.world_replaced_at,
+        world=world,
         displaced=frozenset(),
         failed=frozenset(),
     )

@@ -93,13 +93,13 @@ class Updates:
             with failures.guard(each.segments):
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
         verdicts = find_verdicts(runs)
-        outcome = self._follower.outcome_at(now)
+        world = self._follower.outcome_at(now).world.conclude(now)
         wrong_fixes = find_wrong_fixes(checkpoint, verdicts, view, now)
-        ignored_poses = find_ignored_poses(outcome, checkpoint.members, now)
+        ignored_poses = find_ignored_poses(world, checkpoint.members, now)
         return changed(
             self._team,
             verdicts=verdicts,
-            world_replaced_at=now if outcome.relocated else checkpoint.world_replaced_at,
+            world_replaced_at=world.replaced_at,
             faults=(*checkpoint.radios.faults, *wrong_fixes, *ignored_poses),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),

@@ -112,7 +112,7 @@ class CausalRun:
         if checkpoint.displaced:
             self._forget(checkpoint.displaced, stamp - 2 * SEARCH.challenge_window_s)
         self._fixes.note(checkpoint)
-        if checkpoint.world_moved_by:
+        if checkpoint.world.moved_by:
             self._accepted = _without_world(self._accepted)
             self._hypotheses = _without_world(self._hypotheses)
         found = [component.sequences for component in checkpoint.components]

@@ -4,18 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from math import floor, inf, pi
+from math import floor, inf
 
 import numpy as np
 
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.fixes.alignment import body_pose
-from dgorl.estimator.graph.component import Link
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
+from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.measurements import WORLD, Fix, RelativePose
+from dgorl.measurements import Fix
 
 
 class AcceptedFixes:
@@ -24,21 +22,27 @@ class AcceptedFixes:
     def __init__(self) -> None:
         self._stamps: dict[str, set[float]] = {}
         self._operated: dict[SegmentKey, float] = {}
-        """For each segment whose world pose an operator has set, the last checkpoint that rests on it."""
+        """For each segment whose world pose an operator has set, the first checkpoint that rests on it."""
+        self._fused: dict[SegmentKey, list[Fix]] = {}
+        """The poses from an operator that have agreed with the estimate."""
 
     def note(self, checkpoint: Checkpoint) -> None:
         """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
-        if checkpoint.world_moved_by:
+        if checkpoint.world.moved_by:
             self._stamps.clear()
             self._operated.clear()
-        for key in checkpoint.relocated:
+            self._fused.clear()
+        for key, pose in checkpoint.world.fused_poses:
+            self._fused.setdefault(key, []).append(pose)
+        for key in checkpoint.world.relocated:
             self._stamps.pop(key.robot, None)
             self._operated.pop(key, None)
-        for robot, since in checkpoint.sources.distrusted.items():
+            self._fused.pop(key, None)
+        for robot, since in checkpoint.world.sources.distrusted.items():
             if since == checkpoint.stamp:
                 self._stamps.pop(robot, None)
         for track in checkpoint.tracks:
-            self._operated |= dict.fromkeys(track.verdicts.by_operator, checkpoint.stamp)
+            self._operated = dict.fromkeys(track.verdicts.by_operator, checkpoint.stamp) | self._operated
             for source in track.verdicts.accepted:
                 if source.key not in track.unconfirmed:
                     self._stamps.setdefault(source.key.robot, set()).add(source.stamp)
@@ -52,8 +56,8 @@ class AcceptedFixes:
             fixes = [fix for stamp in stamps for fix in _find_fix(view, key, stamp)]
             if key in self._operated and (pose := view.operator_pose_on(key, -inf, self._operated[key])):
                 fixes.insert(0, pose)
-            if fixes:
-                found[key] = list(_thin(segment, fixes))
+            if fixes or key in self._fused:
+                found[key] = [*_thin(segment, fixes), *self._fused.get(key, ())]
         receivers = {fix.robot for own in found.values() for fix in own if fix.theta is None}
         return {key: [_widen(fix, len(receivers)) for fix in own] for key, own in found.items()}
 
@@ -88,14 +92,3 @@ def _widen(fix: Fix, receivers: int) -> Fix:
         factor *= 1.0 + STATISTICS.filter.gnss_shared_share * (receivers - 1)
         values = values[0], values[1], values[3]
     return replace(fix, sigma=None, heading_sigma=None, covariance=tuple(factor * each for each in values))
-
-
-def link_to_world(fix: Fix, key: SegmentKey, heading: float) -> Link:
-    """Return a fix as a known pose. Without a heading, it holds the estimated one as weakly as every piece is held."""
-    pose, tangent = body_pose(fix, heading)
-    if fix.theta is None:
-        tangent[2, 2] = pi**2
-    x, y, theta = pose.tolist()
-    covariance = tuple(tangent[np.triu_indices(3)].tolist())
-    known = RelativePose(WORLD, fix.robot, fix.stamp, x, y, theta, covariance, prior=True)
-    return Link(known, WORLD_KEY, key, fix.stamp, fix.stamp)

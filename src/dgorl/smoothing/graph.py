@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.fixes.alignment import link_to_world
 from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, find_links
 from dgorl.estimator.graph.marginalization import optimize_window
 from dgorl.estimator.graph.stretches import find_blocked, with_stretches
@@ -29,7 +30,6 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece
-from dgorl.smoothing.fixes import link_to_world
 from dgorl.smoothing.tuning import SMOOTHING
 
 Mask = NDArray[np.bool_]

@@ -79,6 +79,39 @@ def test_the_whole_team_follows_and_keeps_its_relative_poses(leg, initial, optim
     assert_jumps_never_fall(estimates)
 
 
+def click(log, robot, stamp, error, sigmas=(0.5, 0.26)):
+    pose = se2.compose(log.truth[robot][round(stamp / PERIOD), 1:], error)
+    return [Fix(robot, stamp, *pose.tolist(), *sigmas, by_operator=True)]
+
+
+@pytest.mark.parametrize("optimize", ["on_demand", "every_update"])
+@pytest.mark.parametrize("stamp", [10.0, 11.5])
+def test_a_careless_pose_that_agrees_with_the_estimate_does_not_swing_the_team(stamp, optimize):
+    log = circling(20)
+    estimates = every_update(adding(log, click(log, "r1", stamp, (0.3, -0.2, 0.25))), "known", optimize=optimize)
+    later = [each for t, team in estimates.items() if t >= stamp for each in team.values()]
+    assert all(world_error(log, each) < RANGED_M and not each.faults for each in later)
+    assert estimates[20.0]["r3"].team_pose.jumps == estimates[9.0]["r3"].team_pose.jumps
+
+
+def test_precise_poses_that_agree_are_all_fused_and_smoothed():
+    log = circling(20, reach=0.1)
+    vague = [click(log, robot, 1.0, (0.4, 0.3, 0.0), (0.5, 0.05)) for robot in log.robots]
+    precise = [click(log, robot, 4.5, HERE, (0.02, 0.01)) for robot in log.robots]
+    posed = adding(log, *vague, *precise)
+    estimates = every_update(posed)
+    assert all(world_error(log, each) > 0.3 for each in estimates[4.0].values())
+    assert all(world_error(log, each) < 0.05 for each in estimates[5.0].values())
+    rows = smooth(replace(posed, starts={}), {"period": 2.5}).trajectories["r3"]
+    assert rows[rows[:, 0] == 5.0, 1:3][0] == pytest.approx(log.truth["r3"][round(5.0 / PERIOD), 1:3], abs=0.05)
+
+
+def test_a_second_attempt_on_a_parked_robot_replaces_the_first():
+    log = parked(10)
+    estimates = every_update(adding(log, click(log, "r1", 2.0, (0.6, 0.0, 0.2)), click(log, "r1", 6.0, HERE)))
+    assert world_error(log, estimates[8.0]["r1"]) < 0.01
+
+
 def test_every_pose_raises_the_jumps_even_if_it_returns_to_the_first():
     log = circling(12)
     poses = (set_pose(log, "r1", t, frame) for t, frame in ((6.5, ELSEWHERE), (7.5, HERE), (8.5, HERE)))
@@ -170,7 +203,7 @@ def test_a_pose_that_the_tracker_cannot_take_is_reported_for_a_minute(monkeypatc
 
     monkeypatch.setattr("dgorl.estimator.fixes.relocation.merge_at_fix", refuse)
     log = parked(70)
-    estimates, _ = follow(adding(log, set_pose(log, "r2", 2.0)), "known", period=5.0)
+    estimates, _ = follow(adding(log, set_pose(log, "r2", 2.0, ELSEWHERE)), "known", period=5.0)
     assert [t for t, each in estimates.items() if each["r2"].faults] == list(range(5, 61, 5))
 
 

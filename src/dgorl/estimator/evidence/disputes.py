@@ -16,6 +16,11 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.tracking.verdicts import Verdicts
+from dgorl.estimator.world_frame import (
+    WorldEvidence,
+    WorldPoses,
+    give_up,
+)
 from dgorl.sensing.faults import (
     SensorFault,
     degraded_fixes,
@@ -36,7 +41,7 @@ def find_wrong_fixes(
 ) -> list[SensorFault]:
     """Return a fault for each robot whose present fixes the team contradicts."""
     found = {each.key.robot: degraded_fixes(each.key.robot, each.degraded_since) for each in verdicts.degraded}
-    distrusted = checkpoint.sources.distrusted
+    distrusted = checkpoint.world.sources.distrusted
     pause_s = STATISTICS.filter.fix_pause_s
     for robot in distrusted.keys() & view.fixes.keys() - {each.key.robot for each in verdicts.accepted}:
         since = distrusted[robot]
@@ -52,7 +57,7 @@ def find_wrong_fixes(
             found[robot] = wrong_fixes(robot, since, is_gnss=not each.has_heading)
         else:
             found[robot] = overruled_fixes(robot, since, (key.robot for key in verdicts.by_operator))
-    moved = (moved_world(robot, checkpoint.stamp) for robot in checkpoint.world_moved_by)
+    moved = (moved_world(robot, checkpoint.stamp) for robot in checkpoint.world.moved_by)
     return [*(found[robot] for robot in sorted(found)), *moved]
 
 
@@ -62,13 +67,15 @@ def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts, patience: float)
     ``verdicts`` are the tracker's, from before any robot was removed. The next fixes give new world poses.
     """
     removed = checkpoint.displaced | checkpoint.robots.valid_from.keys()
-    sources = judge_sources(checkpoint.sources, verdicts, removed, checkpoint.stamp)
-    checkpoint = replace(checkpoint, sources=sources, world_moved_by=())
+    sources = judge_sources(checkpoint.world.sources, verdicts, removed, checkpoint.stamp)
+    checkpoint = replace(checkpoint, world=replace(checkpoint.world, sources=sources, moved_by=()))
     lasting = [each for each in verdicts.objecting if each.wrong_s >= patience]
     if not any(each.has_world for each in checkpoint.components):
         return checkpoint
-    if (lasting and verdicts.is_world_disputed) or _have_docks_misled(checkpoint, verdicts):
-        return _release_world(checkpoint, verdicts)
+    if lasting and verdicts.is_world_disputed:
+        return _report(checkpoint, WorldEvidence.SOURCES_OBJECT, verdicts)
+    if _have_docks_misled(checkpoint, verdicts):
+        return _report(checkpoint, WorldEvidence.DOCKS_MISLED, verdicts)
     winning = (each for each in lasting if each.is_alone and sources.state_of(each.key.robot) is SourceState.DISPUTED)
     return remove_robots(checkpoint, {each.key for each in winning}, Evidence.CONTRADICTED)
 
@@ -88,6 +95,12 @@ def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey]
     return sources
 
 
+def _report(checkpoint: Checkpoint, evidence: WorldEvidence, verdicts: Verdicts) -> Checkpoint:
+    rest = give_up(WorldPoses(checkpoint.tracks, checkpoint.coasting), evidence)
+    world = checkpoint.world.after_dispute(verdicts, checkpoint.stamp)
+    return replace(checkpoint, tracks=tuple(rest.tracks), coasting=tuple(rest.coasting), world=world)
+
+
 def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
     """Return whether most sources have fallen silent just as the ranges began to contradict their robots' odometry.
 
@@ -95,7 +108,7 @@ def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
     """
     now = checkpoint.stamp
     pause_s = STATISTICS.filter.fix_pause_s
-    misled = {robot for robot, since in checkpoint.sources.distrusted.items() if now - since <= pause_s}
+    misled = {robot for robot, since in checkpoint.world.sources.distrusted.items() if now - since <= pause_s}
     for source in verdicts.accepted:
         is_silent = TRACKING.fix_outlier_s < now - source.stamp <= LIFE_CYCLE.left_dock_s
         onsets = (each.start for each in checkpoint.accidents.get(source.key.robot, ()))
@@ -104,18 +117,3 @@ def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
     sound = {each.key.robot for each in verdicts.accepted} - misled
     is_current = any(now - each.stamp <= TRACKING.fix_outlier_s for each in (*verdicts.accepted, *verdicts.wrong))
     return len(misled) > max(len(sound), 1) and not is_current and not verdicts.is_surveyed
-
-
-def _release_world(checkpoint: Checkpoint, verdicts: Verdicts) -> Checkpoint:
-    """Return the checkpoint without the world frame, which its sources have contradicted."""
-    now = checkpoint.stamp
-    tracks = (each.without_world() if each.component.has_world else each for each in checkpoint.tracks)
-    sources = checkpoint.sources.after(SourceEvidence.WORLD_MOVED, checkpoint.sources.records, now)
-    return replace(
-        checkpoint,
-        tracks=tuple(filter(None, tracks)),
-        coasting=tuple(filter(None, (each.without_world() for each in checkpoint.coasting))),
-        sources=sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in verdicts.accepted), now),
-        world_replaced_at=now,
-        world_moved_by=tuple(sorted({each.key.robot for each in verdicts.objecting})),
-    )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from math import pi
 from typing import NamedTuple
 
 import numpy as np
@@ -11,14 +12,14 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.ellipse import major_sigma
 from dgorl.estimator.fixes.tuning import FIXES
-from dgorl.estimator.graph.component import Component, Step, pose_at, reaches_back_to
+from dgorl.estimator.graph.component import Component, Link, Step, pose_at, reaches_back_to
 from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.sensors.fix import mount_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.measurements import Fix
+from dgorl.measurements import WORLD, Fix, RelativePose
 from dgorl.se2 import Array
 
 
@@ -67,6 +68,17 @@ def body_pose(fix: Fix, heading: float) -> tuple[Array, Array]:
     T_antenna_body = -np.array([*fix.antenna, 0.0])
     tangent = rotate_covariance(-theta, np.array(fix.full_covariance)[[[0, 1, 2], [1, 3, 4], [2, 4, 5]]])
     return se2.compose([fix.x, fix.y, theta], T_antenna_body), move_covariance(tangent, T_antenna_body)
+
+
+def link_to_world(fix: Fix, key: SegmentKey, heading: float) -> Link:
+    """Return a fix as a known pose. Without a heading, it holds the estimated one only weakly."""
+    pose, tangent = body_pose(fix, heading)
+    if fix.theta is None:
+        tangent[2, 2] = pi**2
+    x, y, theta = pose.tolist()
+    covariance = tuple(tangent[np.triu_indices(3)].tolist())
+    known = RelativePose(WORLD, fix.robot, fix.stamp, x, y, theta, covariance, prior=True)
+    return Link(known, WORLD_KEY, key, fix.stamp, fix.stamp)
 
 
 def fix_sigma(fix: Fix) -> float:

@@ -23,6 +23,12 @@ from dgorl.estimator.graph.merging import unite
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world_frame import (
+    WorldEvidence,
+    WorldPoses,
+    find_track_of,
+    give_up,
+)
 from dgorl.measurements import Fix
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
@@ -41,8 +47,8 @@ def merge_by_fixes(
     """
     waiting = sorted(keys, key=lambda key: (key.robot in distrusted, key))
     while waiting:
-        world = next((track for track in tracks if track.component.has_world), None)
-        own = next((track for track in tracks if waiting[0] in track.paths), None)
+        world = find_track_of(tracks, WORLD_KEY)
+        own = find_track_of(tracks, waiting[0])
         members = own.members if own else waiting[:1]
         usable = [key for key in waiting if key in members and (world is None or key.robot not in distrusted)]
         waiting = [key for key in waiting if key not in members]
@@ -52,10 +58,9 @@ def merge_by_fixes(
             followed = world and follow(world)
             merged = _merge(step, own and follow(own), followed, usable)
             if isinstance(merged, Track):
-                # Only one track has the world.
-                is_apart = followed is not None and merged.paths.keys().isdisjoint(followed.component.segments)
-                rest = followed.without_world() if followed and is_apart else None
-                tracks = [*(track for track in tracks if track not in (own, world)), *filter(None, (merged, rest))]
+                tracks = [*(track for track in tracks if track not in (own, world)), merged]
+                if followed is not None and merged.paths.keys().isdisjoint(followed.component.segments):
+                    tracks = [*tracks, *give_up(WorldPoses([followed]), WorldEvidence.DRIFTED).tracks]
     return tracks
 
 

@@ -1,13 +1,14 @@
-"""Replaces the world pose of a robot at once, for an operator's pose or a correction before the robot has moved."""
+"""Finds and judges the poses that take effect at once: an operator's, or a correction before the robot has moved."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
 from math import hypot
-from typing import NamedTuple
+
+import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.fixes.alignment import fix_sigma
+from dgorl.estimator.fixes.alignment import fix_sigma, propagate_fix
 from dgorl.estimator.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.formation.contacts import recent_contacts
@@ -15,22 +16,20 @@ from dgorl.estimator.graph.component import Step
 from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import PoseOrigin
+from dgorl.estimator.world_frame import (
+    WorldEvidence,
+    WorldPoses,
+    find_track_of,
+    give_up,
+)
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
 """Brings a track to the time of the step."""
-
-
-class Relocation(NamedTuple):
-    """The ``tracks`` and the ``coasting`` ones after a relocation, and the segments that it has ``moved``."""
-
-    tracks: Sequence[Track]
-    coasting: Sequence[Track]
-    moved: Set[SegmentKey]
 
 
 def find_operator_pose(step: Step, key: SegmentKey) -> Fix | None:
@@ -64,7 +63,7 @@ def find_correction(
 
     No travel has confirmed that pose, which may be a localizer's default. The ranges may already have refuted it.
     """
-    own = next((track for track in tracks if key in track.paths), None)
+    own = find_track_of(tracks, key)
     if not (_rests_on_source(own, key) if own else key.robot in sources.distrusted):
         return None
     since = step.view.horizon(step.now)
@@ -75,32 +74,50 @@ def find_correction(
     return poses[-1] if is_parked else None
 
 
+def agrees_with(step: Step, track: Track, key: SegmentKey, fix: Fix) -> bool:
+    """Return whether an operator's pose is only one more measurement for the track that has the world frame."""
+    return _has_sound_world_pose(track, key) and _fits(step, track, key, fix)
+
+
 def relocate(
-    step: Step, before: Relocation, key: SegmentKey, fix: Fix, proven: Set[SegmentKey], follow: Follow
-) -> Relocation:
+    step: Step, before: WorldPoses, key: SegmentKey, fix: Fix, proven: Set[SegmentKey], follow: Follow
+) -> WorldPoses:
     """Give a robot the world pose of a fix. Its component moves with it, unless its pose in there is in doubt.
 
     ``proven`` holds the robots whose relative poses the ranges have proven. Raises Undetermined if the tracker fails.
     """
-    own = next((track for track in before.tracks if key in track.paths), None)
-    world = next((track for track in before.tracks if track.component.has_world), None)
-    others = [track for track in before.tracks if track not in (own, world)]
-    moving = own and follow(own)
-    staying = None if world is None or world is own else follow(world)
-    if moving is not None and _moves_alone(step, moving, key, proven):
-        rest = moving.without([key], keeps_calibration=True)
-        moving = None
-        if world is own:
-            staying = rest
-        elif rest is not None:
-            others.append(rest)
-    replaces_world = moving is not None and world is own
-    if moving is not None and replaces_world:
-        moving = moving.without_world()
-    merged = merge_at_fix(step, moving, staying, key, fix)
-    moved = set(moving.component.segments) if moving else {key}
-    coasting = (each.without_world() if replaces_world else each.without(moved) for each in before.coasting)
-    return Relocation([*others, merged], list(filter(None, coasting)), {*before.moved, *moved})
+    followed = [follow(track) if key in track.paths or track.component.has_world else track for track in before.tracks]
+    own = find_track_of(followed, key)
+    is_alone = own is None or _moves_alone(step, own, key, proven)
+    evidence = WorldEvidence.POSE_MOVES_ROBOT if is_alone else WorldEvidence.POSE_MOVES_COMPONENT
+    rest = give_up(before._replace(tracks=followed), evidence, key)
+    moving = find_track_of(rest.tracks, key)
+    staying = find_track_of(rest.tracks, WORLD_KEY)
+    others = (track for track in rest.tracks if track not in (moving, staying))
+    return rest._replace(tracks=[*others, merge_at_fix(step, moving, staying, key, fix)])
+
+
+def _has_sound_world_pose(track: Track, key: SegmentKey) -> bool:
+    """Return whether a robot has a world pose that is neither in doubt, nor only an operator's earlier attempt."""
+    verdicts = track.verdicts
+    if key in track.suspects or verdicts.disputes(key):
+        return False
+    if key in verdicts.by_operator and not verdicts.pose_origins[key].has_moved and not verdicts.accepted:
+        return False
+    return key not in track.unconfirmed - verdicts.vouched_for
+
+
+def _fits(step: Step, track: Track, key: SegmentKey, fix: Fix) -> bool:
+    """Return whether a pose fits that of a track within both covariances. An unknown heading fits none."""
+    component = with_covariance(step, track)
+    assert component.covariance is not None
+    first = 3 * component.segments.index(key)
+    covariance = component.covariance[first : first + 3, first : first + 3]
+    if covariance[2, 2] > FIXES.heading_sigma_rad**2:
+        return False
+    given = propagate_fix(step, component, key, fix)
+    error = se2.between(component.sequences[key].poses[-1], given.pose)
+    return bool(error @ np.linalg.solve(covariance + given.tangent, error) <= FIXES.agreeing_chi_square)
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:

@@ -19,6 +19,8 @@ class FixTuning:
     """Its position must be known this well too. Otherwise the component would part again at once."""
     correction_sigmas: float = 2.0
     """A source corrects the pose of a parked robot if it steps by so many of its σ. Less may be noise."""
+    agreeing_chi_square: float = 11.34
+    """An operator's pose agrees with the estimate up to this squared Mahalanobis distance, as 99 % of right ones do."""
     unseen_travel_m: float = 0.3
     """An operator's pose from a gap in the odometry is outdated if the robot has probably driven this far since."""
     unseen_turn_rad: float = 0.15

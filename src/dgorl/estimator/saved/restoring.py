@@ -23,6 +23,9 @@ from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, checkpoint_due, checkpoint_settled
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world_frame import (
+    WorldFrame,
+)
 
 
 class Restoration(NamedTuple):
@@ -63,7 +66,7 @@ def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Check
     learned = {robot: Learned(stamp, _as_calibration(robot, own)) for robot, own in state.calibration.items()}
     jumps = {(a, b): count + 1 for a, b, count in state.jumps}
     sources = Sources({robot: SourceRecord(SourceState.DISTRUSTED, since) for robot, since in state.distrusted})
-    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, sources=sources)
+    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, world=WorldFrame(sources))
     step = Step.at(checkpoint.applied_to(view), stamp)
     failures = Failures()
     tracks = []

@@ -10,6 +10,9 @@ from dgorl.estimator.evidence.disputes import find_wrong_fixes, judge_sources, s
 from dgorl.estimator.life_cycle.sources import SourceEvidence, SourceRecord, Sources, SourceState
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.verdicts import Source, Verdicts
+from dgorl.estimator.world_frame import (
+    WorldFrame,
+)
 from tests.support.checkpoints import tracked_team
 
 R1, R2, R3 = (SegmentKey(name, 0, 0.0) for name in ("r1", "r2", "r3"))
@@ -67,18 +70,20 @@ def test_fixes_that_have_supported_a_wrong_pose_are_distrusted():
 def test_the_world_follows_most_sources_after_a_minute(wrong_s, moves):
     checkpoint, _, (r1, r2, r3) = tracked_team()
     coasting = (checkpoint.tracks[0].coast(),)
-    before = replace(checkpoint, coasting=coasting, sources=in_state(SourceState.DISTRUSTED), world_moved_by=("r3",))
+    before = replace(
+        checkpoint, coasting=coasting, world=WorldFrame(in_state(SourceState.DISTRUSTED), moved_by=("r3",))
+    )
     after = settle_disputes(before, Verdicts([source(r3)], [source(r1, wrong_s), source(r2, 3.0)]), 60.0)
     assert [track.component.has_world for track in (*after.tracks, *after.coasting)] == [not moves] * 2
     assert after.tracked >= {r1, r2, r3}
-    assert after.world_moved_by == (("r1", "r2") if moves else ())
-    assert after.sources.distrusted == ({"r3": checkpoint.stamp} if moves else {"r1": 7.0})
+    assert after.world.moved_by == (("r1", "r2") if moves else ())
+    assert after.world.sources.distrusted == ({"r3": checkpoint.stamp} if moves else {"r1": 7.0})
 
 
 def test_a_world_that_is_gone_does_not_move():
     checkpoint, _, (r1, *_) = tracked_team()
     before = replace(checkpoint, tracks=(checkpoint.tracks[0].without_world(),))
-    assert settle_disputes(before, Verdicts([], [source(r1, 70.0)]), 60.0).world_moved_by == ()
+    assert settle_disputes(before, Verdicts([], [source(r1, 70.0)]), 60.0).world.moved_by == ()
 
 
 @pytest.mark.parametrize(
@@ -88,7 +93,9 @@ def test_a_world_that_is_gone_does_not_move():
 def test_fixes_outlast_only_the_odometry_of_a_lone_robot_unless_they_are_distrusted(state, is_alone, is_removed):
     checkpoint, _, (r1, r2, _) = tracked_team()
     after = settle_disputes(
-        replace(checkpoint, sources=in_state(state)), Verdicts([source(r2)], [source(r1, 60.0, is_alone)]), 60.0
+        replace(checkpoint, world=WorldFrame(in_state(state))),
+        Verdicts([source(r2)], [source(r1, 60.0, is_alone)]),
+        60.0,
     )
     assert after.displaced == ({r1} if is_removed else set())
     assert (r1 not in after.tracked) == is_removed
@@ -99,7 +106,7 @@ def test_fixes_outlast_only_the_odometry_of_a_lone_robot_unless_they_are_distrus
     [(20.0, 5.0, False, True), (20.0, 5.0, True, False), (20.0, 15.0, False, False), (90.0, 50.0, False, True)],
 )
 def test_distrusted_fixes_are_named_while_they_arrive(since, fix_age_s, is_accepted, is_named):
-    checkpoint = SimpleNamespace(sources=in_state(SourceState.DISTRUSTED, since=since), world_moved_by=())
+    checkpoint = SimpleNamespace(world=WorldFrame(in_state(SourceState.DISTRUSTED, since=since)))
     view = SimpleNamespace(fixes={"r1": SimpleNamespace(between=lambda low, high: low <= NOW - fix_age_s <= high)})
     faults = find_wrong_fixes(checkpoint, Verdicts([source(R1 if is_accepted else R3)]), view, NOW)
     assert [(each.robot, each.since) for each in faults] == ([("r1", since)] if is_named else [])
@@ -108,4 +115,4 @@ def test_distrusted_fixes_are_named_while_they_arrive(since, fix_age_s, is_accep
 def test_the_fixes_of_a_robot_that_a_challenge_has_displaced_are_distrusted():
     checkpoint, _, (r1, r2, _) = tracked_team()
     after = settle_disputes(replace(checkpoint, displaced=frozenset([r1])), Verdicts([source(r1), source(r2)]), 60.0)
-    assert after.sources.distrusted == {"r1": checkpoint.stamp}
+    assert after.world.sources.distrusted == {"r1": checkpoint.stamp}
