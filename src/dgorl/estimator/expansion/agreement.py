@@ -70,6 +70,22 @@ def has_same_position(old: Component, new: Component, pair: tuple[SegmentKey, Se
     return any(view.is_same for view in views) and not any(view.contradicts for view in views)
 
 
+def has_same_world_position(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> bool:
+    """Return whether two solutions that have the same position of a pair also give it the same direction in the world.
+
+    The world shows that direction even if the robot that has it has hardly moved.
+    """
+    positions = np.array(
+        [(old.sequences[key].poses[-1], new.sequences[key].at(old.sequences[key].last)) for key in pair]
+    )
+    before, after = positions[1, :, :2] - positions[0, :, :2]
+    return float(np.hypot(*(after - before))) <= _accepted_sigma(before)
+
+
+def _accepted_sigma(apart: Array) -> float:
+    return SEARCH.max_pair_sigma_ratio * max(float(np.hypot(*apart)), SEARCH.min_ratio_distance_m)
+
+
 def has_other_position(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> bool:
     """Return whether a robot of a pair has moved, and sees the other one elsewhere in the ``new`` solution."""
     return any(view.contradicts for view in _compare_views(old, new, pair))
@@ -93,7 +109,7 @@ def _compare_views(old: Component, new: Component, pair: tuple[SegmentKey, Segme
         return []
     poses = np.array([(past.poses[-1], present.at(past.last)) for past, present in ends])
     seen = se2.between(poses, poses[::-1])[..., :2]
-    accuracy = SEARCH.max_pair_sigma_ratio * max(float(np.hypot(*seen[0, 0])), SEARCH.min_ratio_distance_m)
+    accuracy = _accepted_sigma(seen[0, 0])
     is_same = np.hypot(*(seen[:, 0] - seen[:, 1]).T) <= accuracy
     has_moved = [bool(np.ptp(past.poses[:, :2], axis=0).max() > accuracy) for past, _ in ends]
     return list(map(_View, is_same.tolist(), has_moved))

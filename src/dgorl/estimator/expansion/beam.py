@@ -21,6 +21,7 @@ from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.agreement import (
     agreement,
     has_same_position,
+    has_same_world_position,
     is_compact,
     select_rigid_pairs,
 )
@@ -58,7 +59,9 @@ from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.graph.stretches import without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.optimization.problem import Indices
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 
@@ -223,7 +226,11 @@ def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tu
     """Return how many searches in a row have agreed on the relative pose that a pair has in the hypothesis ``best``."""
     if before is None or pair not in before.agreed:
         return 0
-    is_same = has_same_position(before.hypotheses[0].component, best, pair)
+    old = before.hypotheses[0].component
+    is_same = has_same_position(old, best, pair)
+    in_world = {key for group in before.groups if WORLD_KEY in group for key in group}
+    if is_same and best.has_world and not in_world.isdisjoint(pair):
+        is_same = has_same_world_position(old, best, pair)
     return before.agreed[pair] if is_same else 0
 
 
@@ -245,7 +252,22 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
         )
     ]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
+    if world is not None and step.view.given.site_map is not None:
+        agreed = _select_matchable(optima, body, world, agreed)
     return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
+
+
+def _select_matchable(
+    optima: Optima, body: Indices, world: int, pairs: Sequence[tuple[int, int]]
+) -> list[tuple[int, int]]:
+    """Return the pairs without those that would put a component on the site map before its aisle is known.
+
+    The tracker has too few hypotheses to try every aisle, and the walls of a wrong one would confirm it.
+    """
+    variances = optima.covariance[0].diagonal().reshape(-1, 3)[:, :2].sum(axis=1)
+    limit = variances[body == world].min(initial=np.inf) + STATISTICS.obstacles.largest_sigma_m**2
+    vague = {each for each in body.tolist() if variances[body == each].min() > limit}
+    return [(a, b) for a, b in pairs if (body[a] in vague) == (body[b] in vague)]
 
 
 def _make_beacon_flip_test(

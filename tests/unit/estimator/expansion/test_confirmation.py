@@ -1,11 +1,15 @@
 """A relative pose is accepted only if the same pose was found twice, for robots that nothing blames."""
 
+from types import SimpleNamespace
+
 import numpy as np
+import pytest
 
 from dgorl.estimator.expansion.agreement import has_same_position
+from dgorl.estimator.expansion.beam import _count_confirmations, _select_matchable
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
-from dgorl.estimator.graph.component import Component, PoseSequence
-from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 
 A, B = (SegmentKey(name, 0, 0.0) for name in "ab")
 
@@ -22,6 +26,21 @@ def test_a_pose_that_has_moved_is_not_confirmed():
 
 def test_the_arbitrary_heading_of_a_stationary_robot_does_not_prevent_confirmation():
     assert has_same_position(pair_at([10.0, 0.0, 0.0], 10), pair_at([10.0, 0.0, 2.0], 20), (A, B))
+
+
+@pytest.mark.parametrize(("world", "count"), [({}, 1), ({WORLD_KEY: WORLD_POSES}, 0)])
+def test_a_turn_around_a_parked_robot_is_another_solution_only_if_that_robot_has_a_world_pose(world, count):
+    poses = [10.0, 0.0, 0.0], [0.0, 10.0, np.pi / 2]
+    old, turned = (Component({**pair_at(pose, 10).sequences, **world}) for pose in poses)
+    before = HypothesisSet(0, ((A, *world), (B,)), (Hypothesis(old, 0.0, 1.0, old, 0.0),), {(A, B): 1})
+    assert _count_confirmations(before, old, (A, B)) == 1
+    assert _count_confirmations(before, turned, (A, B)) == count
+
+
+def test_robots_whose_aisle_is_unknown_merge_only_with_each_other():
+    optima = SimpleNamespace(covariance=np.diag(np.repeat([0.1, 1.0, 5.0, 6.0], 3) ** 2)[None])
+    pairs = [(0, 1), (0, 2), (1, 3), (2, 3)]
+    assert _select_matchable(optima, np.arange(4), 0, pairs) == [(0, 1), (2, 3)]
 
 
 def test_a_blamed_robot_is_never_accepted():
