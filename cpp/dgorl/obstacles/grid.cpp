@@ -12,6 +12,8 @@ namespace {
 constexpr double kLargestSpeck = 0.3;
 // A shorter gap [m] lies within one obstacle. A lidar draws walls twice, and with ragged faces.
 constexpr double kLeastGap = 0.3;
+// The ratio of these distances between neighboring cells is near the square root of two.
+constexpr int kStraightStep = 3, kDiagonalStep = 4;
 
 // Returns the shares of a line at which it enters and leaves the box from zero to `size`.
 std::pair<double, double> clip_to_box(const Vector2& start, const Vector2& line, const Vector2& size) {
@@ -58,6 +60,31 @@ ObstacleGrid::ObstacleGrid(const std::uint8_t* cells, int rows, int columns, dou
       origin_(origin),
       is_solid_(cells, cells + index(0, rows)) {
   remove_specks();
+  measure_clearances();
+}
+
+// This is the chamfer distance transform of Borgefors (CVGIP 1986).
+void ObstacleGrid::measure_clearances() {
+  clearances_.reserve(is_solid_.size());
+  for (const bool is_solid : is_solid_) clearances_.push_back(is_solid ? 0 : UINT8_MAX);
+  const auto at = [&](int x, int y) { return contains(x, y) ? clearances_[index(x, y)] : UINT8_MAX; };
+  const auto relax = [&](int x, int y, int back) {
+    const int straight = std::min(at(x + back, y), at(x, y + back)) + kStraightStep;
+    const int diagonal = std::min(at(x - 1, y + back), at(x + 1, y + back)) + kDiagonalStep;
+    clearances_[index(x, y)] = static_cast<std::uint8_t>(std::min({at(x, y), straight, diagonal}));
+  };
+  for (int y = 0; y < rows_; ++y)
+    for (int x = 0; x < columns_; ++x) relax(x, y, -1);
+  for (int y = rows_ - 1; y >= 0; --y)
+    for (int x = columns_ - 1; x >= 0; --x) relax(x, y, 1);
+}
+
+double ObstacleGrid::clearance(const Vector2& position) const {
+  const Vector2 at = origin_.unrotate(position - origin_.position()) / resolution_;
+  if (!at.allFinite()) return INFINITY;
+  const Vector2 inside = at.cwiseMax(0.0).cwiseMin(Vector2(columns_ - 0.5, rows_ - 0.5));
+  const double steps = clearances_[index(static_cast<int>(inside.x()), static_cast<int>(inside.y()))];
+  return resolution_ * std::max(steps / kStraightStep, (at - inside).cwiseAbs().maxCoeff());
 }
 
 void ObstacleGrid::remove_specks() {

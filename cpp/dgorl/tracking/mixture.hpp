@@ -10,11 +10,20 @@
 #include <memory>
 
 #include "dgorl/faults/link_test.hpp"
+#include "dgorl/obstacles/trail.hpp"
 #include "dgorl/tracking/gaussian.hpp"
 #include "dgorl/tracking/model.hpp"
 #include "dgorl/window/window.hpp"
 
 namespace dgorl {
+
+// What the site map has shown about one member's path. See free_space.hpp.
+struct MapMatching {
+  Trail trail = {};
+  double travel = 0.0;    // since the last match [m]
+  double count = 0.0;     // of its recent matches
+  double failures = 0.0;  // in how many of them the map has not held
+};
 
 // What the odometry of one member has shown so far.
 struct OdometryRecord {
@@ -26,6 +35,7 @@ struct OdometryRecord {
   double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
   int awaited = 0;                       // at how many more keyframes its links must agree; see restarts.hpp
   bool has_shown_turns = false;          // whether its turn scale has ruled out the other classes
+  MapMatching matching = {};
 };
 
 // What all hypotheses know about one source of a member's fixes.

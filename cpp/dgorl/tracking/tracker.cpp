@@ -8,6 +8,7 @@
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/fixes.hpp"
+#include "dgorl/tracking/free_space.hpp"
 #include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/restarts.hpp"
@@ -76,7 +77,10 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       if (is_keyframe(until)) (until < to ? at_keyframe : arrived).push_back(k);
     }
     const std::vector<Vector3> motions = predict(mixture, steps);
-    for (int k = 0; k < mixture.size(); ++k) moved[k] = moved[k] * Pose(motions[k].data());
+    for (int k = 0; k < mixture.size(); ++k) {
+      moved[k] = moved[k] * Pose(motions[k].data());
+      extend_trail(mixture, k, steps[k], motions[k]);
+    }
     extend_paths(mixture, at_keyframe);
   }
 }
@@ -332,6 +336,8 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       scores->push_back(
           {z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear, std::log2(factor)});
     }
+    for (const int k : arrived)
+      if (!track.aside[k].holds_at(track.stamp)) keep_in_free_space(mixture, k);
     mixture.end_step();
     if (!mixture.is_coasting) follow_tags(track, component, reader, from);
     extend_paths(mixture, arrived);
