@@ -10,6 +10,7 @@
 #include "dgorl/faults/blame.hpp"
 #include "dgorl/links/nlos.hpp"
 #include "dgorl/tracking/correction.hpp"
+#include "dgorl/tracking/linearized.hpp"
 #include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/tracker.hpp"
@@ -140,7 +141,7 @@ Mixture empty_mixture(const Model& given, const Builder& builder, nb::sequence r
 void make_tracker(Tracker* self, const Model& model, const Builder& builder, nb::sequence roles,
                   nb::handle poses, nb::handle covariance, double stamp) {
   Mixture mixture = empty_mixture(model, builder, roles);
-  const nb::ssize_t size = 3 * mixture.poses();
+  const nb::ssize_t size = count_states(mixture.poses());
   const RowArgument<1> values("poses", poses, size);
   const Argument<double> joint("covariance", covariance, {size, size});
   new (self)
@@ -166,8 +167,8 @@ Tracker join(const Run& run, const Model& model, const Builder& builder, nb::seq
   require(model.model->class_probabilities.size() >= before.model->class_probabilities.size() &&
               model.model->sources.size() == before.model->sources.size(),
           "model: must have the classes and sources of the earlier one");
-  const nb::ssize_t size = 3 * std::count(continued.begin(), continued.end(), -1);
-  const RowArgument<1> values("poses", poses, 3 * mixture.poses());
+  const nb::ssize_t size = kPoseStates * std::count(continued.begin(), continued.end(), -1);
+  const RowArgument<1> values("poses", poses, count_states(mixture.poses()));
   const Argument<double> joint("covariance", covariance, {size, size});
   return Tracker(join_track(*run.track, {continued, parameters, anchor}, std::move(mixture), Column(values),
                             Square(joint.data(), size, size)));
@@ -209,6 +210,23 @@ nb::tuple score(const Tracker& tracker, const Builder& builder, double now) {
   std::vector<std::tuple<int, int, double, bool, double>> rows;
   for (const Score& s : scores) rows.emplace_back(s.a, s.b, s.log_density, s.is_clear, s.level);
   return nb::make_tuple(Run{std::make_shared<const Track>(std::move(track))}, rows);
+}
+
+nb::list trace_run(const Tracker& tracker, const Builder& builder, double now) {
+  require(std::isfinite(now), "now: must be finite");
+  nb::list out;
+  for (const TracedMeasurement& m : tracker.trace(matching(builder, tracker.start()->mixture), now))
+    out.append(nb::make_tuple(m.stamp, m.source, m.a, m.b, m.innovation, m.sigma, static_cast<int>(m.use)));
+  return out;
+}
+
+template <auto linearize>
+nb::tuple linearize_run(const Run& run, const Builder& builder, double stamp, nb::handle shift) {
+  require(std::isfinite(stamp), "stamp: must be finite");
+  const Mixture& mixture = run.track->mixture;
+  const RowArgument<1> values("shift", shift, mixture.best().gaussian.size());
+  const LinearizedModel found = linearize(*run.track, matching(builder, mixture), stamp, Column(values));
+  return nb::make_tuple(to_numpy(found.values), to_numpy(found.jacobian));
 }
 
 nb::tuple graph_state(const Run& run, const Builder& builder) {
@@ -385,6 +403,12 @@ void bind_tracking(nb::module_& m) {
            "antenna_offset"_a = 0.0, "routine_step"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("publish", &publish_run, "component"_a)
+      .def("weights",
+           [](const Run& run) { return std::pair(run.track->mixture.shares(), run.track->mixture.modes()); })
+      .def("count_states", [](const Run& run) { return run.track->mixture.best().gaussian.size(); })
+      .def("linearize_motion", &linearize_run<linearize_motion>, "component"_a, "stamp"_a, "shift"_a)
+      .def("linearize_measurements", &linearize_run<linearize_measurements>, "component"_a, "stamp"_a,
+           "shift"_a)
       .def("tag_jumps", &tag_jumps)
       .def("graph_state", &graph_state, "component"_a)
       .def(
@@ -423,6 +447,7 @@ void bind_tracking(nb::module_& m) {
           },
           "component"_a, "now"_a)
       .def("score", &score, "component"_a, "now"_a)
+      .def("trace", &trace_run, "component"_a, "now"_a)
       .def("start", [](const Tracker& self) { return Run{self.start()}; })
       .def("forget", &Tracker::forget);
 }

@@ -708,6 +708,17 @@ _Team = tuple[_Array, _Array]
 class TrackerRun:
     """The mixture of a tracker at one time. Each ``component`` must have the members of that tracker."""
 
+    def weights(self) -> tuple[list[float], list[int]]:
+        """Return the published share of each hypothesis, and the index of the likeliest one of its mode."""
+    def count_states(self) -> int:
+        """Return the number n of states in each hypothesis."""
+    def linearize_motion(self, component: Component, stamp: float, shift: ArrayLike) -> _Team:
+        """Return the stacked poses (m,) after one step to ``stamp`` seconds, and their Jacobian (m, n).
+
+        The step starts from the mean of the best hypothesis plus ``shift`` (n,).
+        """
+    def linearize_measurements(self, component: Component, stamp: float, shift: ArrayLike) -> _Team:
+        """Return the same for the expected minus the measured values since ``stamp`` seconds."""
     def publish(self, component: Component) -> tuple[_Team, list[tuple[float, _Team]], _Team, list[Any]]:
         """Return the poses and covariance of ``Window.propagate``, the distinct modes, and the tags.
 
@@ -800,6 +811,11 @@ class Tracker:
 
         A row holds its two members, its log density given all earlier measurements, whether it was most likely clear,
         and the log2 of the largest factor on their odometry noise. The returned run has no paths or labels.
+        """
+    def trace(self, component: Component, now: float) -> list[tuple[float, int, int, int, float, float, int]]:
+        """Repeat a run, and return a row for each scalar measurement.
+
+        A row holds its time, its source, its two members, its innovation and predicted σ, and the index of its use.
         """
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""

@@ -59,6 +59,12 @@ struct Branch {
   double noise = 0.0, innovation = 0.0, variance = 0.0;
 };
 
+// The mean gains `cross` * `innovation` / `variance`, where `cross` is P h'.
+struct KalmanUpdate {
+  const double* cross;
+  double innovation, variance;
+};
+
 bool is_less_likely(const Branch& a, const Branch& b) { return a.weight < b.weight; }
 
 // Returns for each hypothesis the first one with the same mode and the same lasting choices.
@@ -173,6 +179,14 @@ class Correction {
     return best.expected.residual < -statistics_.clipping_sigmas * sigma;
   }
 
+  // Returns what the best hypothesis has expected if the link's error continues. Call it before any update.
+  LinkInnovation innovation_as(LinkUse use) const {
+    const Parent& parent = parents_.front();
+    const Branch b = continue_link(0);
+    return {parent.expected.residual - b.error,
+            innovation_variance(b, noise(mixture_.best(), b.is_blocked), shared_covariance(0)), use};
+  }
+
   Verdict run() {
     Recycled<Branch> branches;
     branches.reserve(4 * parents_.size());
@@ -180,7 +194,10 @@ class Correction {
     if (is_parked()) keep_odds_of_modes(mixture_, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
-                          likeliest.kind == Branch::kContinues && likeliest.error <= kLargestUsualExcess};
+                          likeliest.kind == Branch::kContinues && likeliest.error <= kLargestUsualExcess,
+                          innovation_as(likeliest.kind == Branch::kOutlier ? LinkUse::kOutlier
+                                        : likeliest.is_blocked             ? LinkUse::kBlocked
+                                                                           : LinkUse::kClear)};
     TrackedLink& link = mixture_.links[number_];
     link.stamp = z_.stamp;
     link.height = z_.height;
@@ -286,13 +303,35 @@ class Correction {
          std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0))});
   }
 
-  // `shared` is the covariance of the link's error with the rest of the prediction.
+  // Returns the unweighted branch in which the link's error continues under a hypothesis.
+  Branch continue_link(std::size_t k) const {
+    const Hypothesis& h = mixture_.hypotheses[k];
+    const LinkBelief& link = h.links[number_];
+    if (state_ == kNoState) return {Branch::kContinues, k, 0.0, link.is_blocked, link.error, link.variance};
+    return {Branch::kContinues,
+            k,
+            0.0,
+            link.is_blocked,
+            h.gaussian[state_],
+            h.gaussian.covariance(state_, state_)};
+  }
+
+  // Returns the covariance of the link's error with the rest of the prediction.
+  double shared_covariance(std::size_t k) const {
+    return state_ == kNoState ? 0.0 : parents_[k].gain[state_];
+  }
+
+  double innovation_variance(const Branch& b, double white, double shared) const {
+    const Parent& parent = parents_[b.parent];
+    return std::max(parent.of_poses + 2.0 * shared + b.error_variance, 0.0) + white + z_.added_variance +
+           parent.expected.second_order;
+  }
+
   Branch weigh(Branch b, double probability, double shared) const {
     const Parent& parent = parents_[b.parent];
     b.noise = noise(mixture_.hypotheses[b.parent], b.is_blocked);
     b.innovation = parent.expected.residual - b.error;
-    b.variance = std::max(parent.of_poses + 2.0 * shared + b.error_variance, 0.0) + b.noise +
-                 z_.added_variance + parent.expected.second_order;
+    b.variance = innovation_variance(b, b.noise, shared);
     b.weight +=
         std::log(std::max(probability, 1e-12)) + log_student(b.innovation, b.variance, statistics_.freedom);
     if (!b.is_blocked) return b;
@@ -320,12 +359,9 @@ class Correction {
       out.push_back({Branch::kOutlier, k, weight + std::log(share) + density, link.is_blocked});
       weight += std::log1p(-share);
     }
-    Branch continues{Branch::kContinues, k, weight, link.is_blocked, link.error, link.variance};
-    if (state_ != kNoState) {
-      continues.error = h.gaussian[state_];
-      continues.error_variance = h.gaussian.covariance(state_, state_);
-    }
-    const double shared = state_ == kNoState ? 0.0 : parents_[k].gain[state_];
+    Branch continues = continue_link(k);
+    continues.weight = weight;
+    const double shared = shared_covariance(k);
     if (model_.can_be_blocked) {
       const double rates =
           change_rate(*mixture_.model, belief, false) + change_rate(*mixture_.model, belief, true);
@@ -414,59 +450,86 @@ class Correction {
     learn(h, b);
   }
 
+  // The Kalman update of one branch, with its adjustments. docs/tracker.md lists them.
   void update(Hypothesis& h, const Branch& b) const {
+    if (state_ == kNoState) filter_stateless_error(h.links[number_], b);
+    if (state_ == kNoState && b.is_blocked) return;
+    KalmanUpdate u = state_ == kNoState ? prepare_stateless_update(h, b) : prepare_plain_update(h, b);
+    u.variance += heavy_tail_variance(b, u);
+    u.variance += shared_bend_variance(h, b);
+    inform_fault_test(h, b, u);
+    apply(mixture_, h, u.cross, u.innovation, u.variance);
+    if (!obstacles_.present.shows_excess) hold_obstacle_excess(h, u);
+    if (hides_rotation(h)) hold_rotation(h, u);
+  }
+
+  // The parent's P h' lacks the link's error, and what the branch has changed in P.
+  KalmanUpdate prepare_plain_update(const Hypothesis& h, const Branch& b) const {
+    double* cross = parents_.back().gain + h.gaussian.size();
+    h.gaussian.times(LinearForm().add(state_, 1.0), cross);
+    const double* of_parent = parents_[b.parent].gain;
+    for (int k = 0; k < h.gaussian.size(); ++k)
+      cross[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : of_parent[k];
+    if (b.kind == Branch::kClutterSteps) cross[mixture_.links[number_].offset] += square(kExcessSigma);
+    return {cross, b.innovation, b.variance};
+  }
+
+  // A link without a state estimates its error apart from the poses.
+  static void filter_stateless_error(LinkBelief& link, const Branch& b) {
+    const double share = link.variance / b.variance;
+    link.error += share * b.innovation;
+    link.variance *= 1.0 - share;
+  }
+
+  // For the poses, that error is white noise which counts once for each measurement that shares it.
+  KalmanUpdate prepare_stateless_update(const Hypothesis& h, const Branch& b) const {
     const Parent& parent = parents_[b.parent];
-    LinkBelief& link = h.links[number_];
-    double* gain = parents_.back().gain + h.gaussian.size();
-    double innovation = b.innovation, variance = b.variance;
-    if (state_ != kNoState) {
-      h.gaussian.times(LinearForm().add(state_, 1.0), gain);
-      for (int k = 0; k < h.gaussian.size(); ++k)
-        gain[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : parent.gain[k];
-      if (b.kind == Branch::kClutterSteps) gain[mixture_.links[number_].offset] += square(kExcessSigma);
-    } else {
-      const double share = link.variance / b.variance;
-      link.error += share * b.innovation;
-      link.variance *= 1.0 - share;
-      if (b.is_blocked) return;
-      gain = parent.gain;
-      innovation = parent.expected.residual;
-      variance += decay(h).run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
-      variance += obstacles_.run * stateless_excess();
-      variance = std::max(variance, parent.of_poses + b.noise);
-    }
-    // With Student's distribution, a large innovation also shows a large noise (Agamennoni et al., IEEE TSP
-    // 2012).
+    double variance = b.variance;
+    variance += decay(h).run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
+    variance += obstacles_.run * stateless_excess();
+    return {parent.gain, parent.expected.residual, std::max(variance, parent.of_poses + b.noise)};
+  }
+
+  // With Student's distribution, a large innovation also shows a large noise (Agamennoni et al., IEEE TSP
+  // 2012).
+  double heavy_tail_variance(const Branch& b, const KalmanUpdate& u) const {
     const double freedom = statistics_.freedom;
-    const double widening = (freedom + square(innovation) / variance) / (freedom + 1.0);
-    variance += std::max(widening - 1.0, 0.0) * std::max(variance - parent.of_poses, b.noise);
-    // The weights count the shared term only once. They would otherwise punish a hypothesis for being wide.
-    if (keeps_error_across()) variance += (decay(h).run - 1.0) * parent.expected.bend;
-    const double moved = parent.expected.row.dot(gain);
-    link.test.absorb(
-        moved * innovation / variance / parent.unit,
-        (std::max(parent.of_poses - square(moved) / variance, 0.0) + parent.expected.second_order) /
-            square(parent.unit));
-    apply(mixture_, h, gain, innovation, variance);
-    if (!obstacles_.present.shows_excess) hold_obstacle_excess(h, gain, innovation, variance);
-    if (!hides_rotation(h)) return;
-    // This undoes the correction of the mean heading, which is the rotation of the formation in the shape
-    // frame.
-    const int n = mixture_.size();
-    std::vector<double> part(h.gaussian.size());
-    double mean = 0.0;
-    for (int k = 0; k < n; ++k) mean += gain[3 * k + 2] / n;
-    for (int k = 0; k < n; ++k) part[3 * k + 2] = mean;
-    h.gaussian.undo_update(part.data(), innovation, variance);
+    const double widening = (freedom + square(u.innovation) / u.variance) / (freedom + 1.0);
+    return std::max(widening - 1.0, 0.0) * std::max(u.variance - parents_[b.parent].of_poses, b.noise);
+  }
+
+  // Successive ranges share their second-order term. The weights count it only once, because they would
+  // otherwise punish a hypothesis for being wide.
+  double shared_bend_variance(const Hypothesis& h, const Branch& b) const {
+    return keeps_error_across() ? (decay(h).run - 1.0) * parents_[b.parent].expected.bend : 0.0;
+  }
+
+  // Passes on how much of the innovation the poses absorb, and the variance that they keep.
+  void inform_fault_test(Hypothesis& h, const Branch& b, const KalmanUpdate& u) const {
+    const Parent& parent = parents_[b.parent];
+    const double moved = parent.expected.row.dot(u.cross);
+    const double kept = std::max(parent.of_poses - square(moved) / u.variance, 0.0);
+    h.links[number_].test.absorb(moved * u.innovation / u.variance / parent.unit,
+                                 (kept + parent.expected.second_order) / square(parent.unit));
   }
 
   // Undoes the correction of the mean excess of an obstacle, unless `apply` has held all parameters.
-  void hold_obstacle_excess(Hypothesis& h, const double* gain, double innovation, double variance) const {
+  void hold_obstacle_excess(Hypothesis& h, const KalmanUpdate& u) const {
     const int state = mixture_.state_of(model_.obstacle_excess);
     if (state == kNoState || !mixture_.model->learns) return;
     std::vector<double> part(h.gaussian.size());
-    part[state] = gain[state];
-    h.gaussian.undo_update(part.data(), innovation, variance);
+    part[state] = u.cross[state];
+    h.gaussian.undo_update(part.data(), u.innovation, u.variance);
+  }
+
+  // Undoes the correction of the mean heading, which is the rotation of the formation in the shape frame.
+  void hold_rotation(Hypothesis& h, const KalmanUpdate& u) const {
+    const int n = mixture_.size();
+    std::vector<double> part(h.gaussian.size());
+    double mean = 0.0;
+    for (int k = 0; k < n; ++k) mean += u.cross[heading_state(k)] / n;
+    for (int k = 0; k < n; ++k) part[heading_state(k)] = mean;
+    h.gaussian.undo_update(part.data(), u.innovation, u.variance);
   }
 
   // Returns whether the measurement is a distance within a team that drives in one formation, whose rotation
@@ -477,7 +540,7 @@ class Correction {
     if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kParkedSpeed ||
         z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
       return false;
-    return h.gaussian.variance_of_sum(2, 3, n) > square(n * kLinearRotation);
+    return h.gaussian.variance_of_sum(heading_state(0), kPoseStates, n) > square(n * kLinearRotation);
   }
 
   // Each sample counts with the share of its information that is about the variance in question.
@@ -562,7 +625,7 @@ Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
   if (is_used && !correction.refutes_unconfirmed()) return correction.run();
   mixture.links[mixture.find_link(z.link)].stamp = z.stamp;
   for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(z.key);
-  return {};
+  return {true, true, correction.innovation_as(LinkUse::kUnused)};
 }
 
 void correct(Mixture& mixture, const PoseObservation& z, bool is_used) {

@@ -11,10 +11,19 @@
 
 namespace dgorl {
 
+enum class LinkUse { kClear, kBlocked, kOutlier, kUnused };
+
+// A measurement minus its prediction, in the unit of its factor, and how it was most likely used.
+struct LinkInnovation {
+  double value = 0.0, variance = 0.0;
+  LinkUse use = LinkUse::kUnused;
+};
+
 // The likeliest meaning of a measurement.
 struct Verdict {
   bool is_clear = true;   // whether it came over a clear link
   bool is_steady = true;  // whether it continued a slow error or an excess of the usual size
+  LinkInnovation innovation = {};
 };
 
 // A scalar measurement continues its link's error, begins a new one, or is an outlier. Unless it `is_used`,

@@ -13,10 +13,12 @@ constexpr double kFollowedTravel = 0.1;
 // A pose whose heading has drifted lies on an arc. Its ellipse lacks the bend of that arc, which a fix shows.
 void add_bend(Hypothesis& h, int pose) {
   Gaussian& g = h.gaussian;
-  const int x = 3 * pose;
+  const int x = x_state(pose);
+  const int y = y_state(pose);
+  const int heading = heading_state(pose);
   const double bend =
-      std::min(g.covariance(x + 2, x + 2), 1.0) * (g.covariance(x, x) + g.covariance(x + 1, x + 1));
-  for (const int state : {x, x + 1}) g.add_covariance(state, state, 0.5 * bend);
+      std::min(g.covariance(heading, heading), 1.0) * (g.covariance(x, x) + g.covariance(y, y));
+  for (const int state : {x, y}) g.add_covariance(state, state, 0.5 * bend);
 }
 
 int append_state(Mixture& mixture, double variance) {

@@ -23,11 +23,13 @@ LinearForm world_error_along(const Mixture& mixture, const Hypothesis& h, int me
   const Pose world = h.pose(mixture.size());
   const Vector2 along = world.rotate(direction.head<2>());
   const double lever = along.dot(quarter_turn(h.position(member) - world.position()));
-  const int of_member = 3 * member;
-  const int of_world = 3 * mixture.size();
+  const int frame = mixture.size();
   LinearForm row;
-  row.add(of_member, along.x()).add(of_member + 1, along.y()).add(of_member + 2, direction.z());
-  row.add(of_world, -along.x()).add(of_world + 1, -along.y()).add(of_world + 2, -direction.z() - lever);
+  row.add(x_state(member), along.x())
+      .add(y_state(member), along.y())
+      .add(heading_state(member), direction.z());
+  row.add(x_state(frame), -along.x()).add(y_state(frame), -along.y());
+  row.add(heading_state(frame), -direction.z() - lever);
   return row;
 }
 

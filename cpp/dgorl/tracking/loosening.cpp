@@ -25,7 +25,7 @@ void LinkedGroup::loosen(const Vector3& motion) const {
     const Vector2 shift = h.pose(mixture_.size()).rotate(motion.head<2>());
     for (const int k : members_) {
       const Vector2 step = shift + motion.z() * quarter_turn(h.position(k) - h.position(member_));
-      Eigen::Map<Vector3>{&change[3 * k]} = Vector3(step.x(), step.y(), motion.z());
+      Eigen::Map<Vector3>{&change[x_state(k)]} = Vector3(step.x(), step.y(), motion.z());
     }
     h.gaussian.add_rank_one(change.data(), 0.0, 1.0);
   }

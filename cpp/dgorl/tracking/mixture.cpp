@@ -72,7 +72,7 @@ class ShapeFit {
     Vector2 sum = Vector2::Zero();
     for (int k = 0; k < mixture_.size(); ++k) {
       const Vector2 a = h.position(k) - own, b = to.position(k) - other;
-      const Pose turn(0.0, 0.0, to.gaussian[3 * k + 2] - h.gaussian[3 * k + 2]);
+      const Pose turn(0.0, 0.0, to.gaussian[heading_state(k)] - h.gaussian[heading_state(k)]);
       sum +=
           weights_[k] * Vector2(a.dot(b), quarter_turn(a).dot(b)) + of_heading(k) * Vector2(turn.c, turn.s);
     }
@@ -81,15 +81,15 @@ class ShapeFit {
 
   void remove_from(Hypothesis& h) const {
     const Vector2 middle = center(h);
-    Eigen::MatrixX3d motions(3 * mixture_.poses(), 3);
+    Eigen::MatrixX3d motions(count_states(mixture_.poses()), 3);
     Eigen::Matrix3Xd fit = Eigen::Matrix3Xd::Zero(3, motions.rows());
     double inertia = 1e-12;
     for (int k = 0; k < mixture_.poses(); ++k) {
       const Vector2 arm = quarter_turn(h.position(k) - middle);
-      motions.middleRows<3>(3 * k) << 1.0, 0.0, arm.x(), 0.0, 1.0, arm.y(), 0.0, 0.0, 1.0;
+      motions.middleRows<3>(x_state(k)) << 1.0, 0.0, arm.x(), 0.0, 1.0, arm.y(), 0.0, 0.0, 1.0;
       if (k == mixture_.size()) break;
       const double w = weights_[k];
-      fit.middleCols<3>(3 * k) << w / total_, 0.0, 0.0, 0.0, w / total_, 0.0, w * arm.x(), w * arm.y(),
+      fit.middleCols<3>(x_state(k)) << w / total_, 0.0, 0.0, 0.0, w / total_, 0.0, w * arm.x(), w * arm.y(),
           of_heading(k);
       inertia += w * arm.squaredNorm() + of_heading(k);
     }
@@ -112,7 +112,7 @@ class ShapeFit {
 std::vector<double> Hypothesis::offset_of(const Hypothesis& other, int poses) const {
   std::vector<double> offset(gaussian.size());
   for (int k = 0; k < gaussian.size(); ++k) offset[k] = other.gaussian[k] - gaussian[k];
-  for (int k = 0; k < poses; ++k) offset[3 * k + 2] = wrap(offset[3 * k + 2]);
+  for (int k = 0; k < poses; ++k) offset[heading_state(k)] = wrap(offset[heading_state(k)]);
   return offset;
 }
 
@@ -198,7 +198,7 @@ OdometryCalibration Mixture::calibration_of(const Hypothesis& h, int member) con
 }
 
 Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
-  const double heading = h.gaussian[3 * member + 2];
+  const double heading = h.gaussian[heading_state(member)];
   if (!has_world) return {h.position(member).x(), h.position(member).y(), wrap(heading)};
   const Pose world = h.pose(size());
   const Vector2 position = anchor + world.unrotate(h.position(member) - world.position());
@@ -208,13 +208,16 @@ Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
 double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
   const Gaussian& g = one.gaussian;
   double most = 0.0;
-  for (int k = 0, x = 0; k < size() && most < kDistinct; ++k, x += 3) {
-    const double a = g.covariance(x, x) + kSamePosition, b = g.covariance(x, x + 1),
-                 c = g.covariance(x + 1, x + 1) + kSamePosition;
+  for (int k = 0; k < size() && most < kDistinct; ++k) {
+    const int x = x_state(k);
+    const int y = y_state(k);
+    const int heading = heading_state(k);
+    const double a = g.covariance(x, x) + kSamePosition, b = g.covariance(x, y),
+                 c = g.covariance(y, y) + kSamePosition;
     const Vector2 d = other.position(k) - one.position(k);
-    most =
-        std::max({most, (c * d.x() * d.x() - 2.0 * b * d.x() * d.y() + a * d.y() * d.y()) / (a * c - b * b),
-                  square(wrap(other.gaussian[x + 2] - g[x + 2])) / (g.covariance(x + 2, x + 2) + 1e-9)});
+    most = std::max(
+        {most, (c * d.x() * d.x() - 2.0 * b * d.x() * d.y() + a * d.y() * d.y()) / (a * c - b * b),
+         square(wrap(other.gaussian[heading] - g[heading])) / (g.covariance(heading, heading) + 1e-9)});
   }
   return most;
 }
@@ -225,18 +228,21 @@ void Mixture::to_shape_frame() {
   const Vector2 step =
       has_world ? best().pose(size()).unrotate(center - best().position(size())) : Vector2(0, 0);
   anchor += step;
-  std::vector<LinearForm> rows(3 * poses());
+  std::vector<LinearForm> rows(count_states(poses()));
   for (Hypothesis& h : hypotheses) {
     // Hypotheses can be compared only in a common frame, which is that of the best one.
     const Pose turn(center.x(), center.y(), &h == &best() ? 0.0 : fit.angle(h, best()));
     const Vector2 middle = fit.center(h);
-    for (int k = 0, x = 0; k < poses(); ++k, x += 3) {
+    for (int k = 0; k < poses(); ++k) {
+      const int x = x_state(k);
+      const int y = y_state(k);
+      const int heading = heading_state(k);
       const Vector2 move = k == size() ? turn.rotate(h.pose(k).rotate(step)) : Vector2(0.0, 0.0);
-      h.set_pose(k, turn.transform(h.position(k) - middle) + move, h.gaussian[x + 2] + turn.theta);
-      rows[x].size = rows[x + 1].size = rows[x + 2].size = 0;
-      rows[x].add(x, turn.c).add(x + 1, -turn.s).add(x + 2, -move.y());
-      rows[x + 1].add(x, turn.s).add(x + 1, turn.c).add(x + 2, move.x());
-      rows[x + 2].add(x + 2, 1.0);
+      h.set_pose(k, turn.transform(h.position(k) - middle) + move, h.gaussian[heading] + turn.theta);
+      rows[x].size = rows[y].size = rows[heading].size = 0;
+      rows[x].add(x, turn.c).add(y, -turn.s).add(heading, -move.y());
+      rows[y].add(x, turn.s).add(y, turn.c).add(heading, move.x());
+      rows[heading].add(heading, 1.0);
     }
     h.gaussian.transform(rows);
     fit.remove_from(h);
@@ -253,7 +259,8 @@ void Mixture::end_step() {
   std::vector<double> factors(best().gaussian.size());
   for (Hypothesis& h : hypotheses) {
     for (std::size_t k = 0; k < h.scaled.size(); ++k)
-      Eigen::Map<Vector2>{&factors[3 * k]} = h.position(static_cast<int>(k)) - h.scaled[k];
+      Eigen::Map<Vector2>{&factors[x_state(static_cast<int>(k))]} =
+          h.position(static_cast<int>(k)) - h.scaled[k];
     if (scale_state != kNoState) h.gaussian.shear(scale_state, factors);
     h.scaled.clear();
     h.gaussian.settle();
@@ -271,7 +278,7 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
   for (int k = 0; k < poses(); ++k) {
     const int there = poses_there[k];
     if (there >= 0) poses_here[there] = k;
-    for (int axis = 0; axis < 3; ++axis) states.push_back(there < 0 ? kNoState : 3 * there + axis);
+    for (int axis = 0; axis < 3; ++axis) states.push_back(there < 0 ? kNoState : pose_state(there, axis));
   }
   for (const int there : parameters_there) parameter_states.push_back(keep(other.state_of(there)));
   for (std::size_t k = 0; k < other.links.size(); ++k) {

@@ -13,6 +13,7 @@
 #include "dgorl/obstacles/trail.hpp"
 #include "dgorl/tracking/gaussian.hpp"
 #include "dgorl/tracking/model.hpp"
+#include "dgorl/tracking/state_layout.hpp"
 #include "dgorl/window/window.hpp"
 
 namespace dgorl {
@@ -169,8 +170,7 @@ struct Choices {
 };
 
 struct Hypothesis {
-  // Each pose has the states x, y and heading, in a frame that all members share. The members' poses come
-  // first. That of the world frame follows, if it is known, and then parameters and link errors.
+  // See state_layout.hpp. The poses are in a frame that all members share.
   Gaussian gaussian;
   double weight = 0.0;  // the log probability of its choices and of all data so far
   Choices choices = {};
@@ -215,12 +215,14 @@ struct Hypothesis {
     return level_factors().cwiseProduct(
         Vector3(own.x(), own.y(), member.odometry_record.has_gyro ? 1.0 : own.z()));
   }
-  Vector2 position(int pose) const { return {gaussian[3 * pose], gaussian[3 * pose + 1]}; }
-  Pose pose(int pose) const { return {gaussian[3 * pose], gaussian[3 * pose + 1], gaussian[3 * pose + 2]}; }
+  Vector2 position(int pose) const { return {gaussian[x_state(pose)], gaussian[y_state(pose)]}; }
+  Pose pose(int pose) const {
+    return {gaussian[x_state(pose)], gaussian[y_state(pose)], gaussian[heading_state(pose)]};
+  }
   void set_pose(int pose, const Vector2& position, double heading) {
-    gaussian[3 * pose] = position.x();
-    gaussian[3 * pose + 1] = position.y();
-    gaussian[3 * pose + 2] = wrap(heading);
+    gaussian[x_state(pose)] = position.x();
+    gaussian[y_state(pose)] = position.y();
+    gaussian[heading_state(pose)] = wrap(heading);
   }
   // Returns the mean of another hypothesis minus this one's. The first states are those of `poses` poses.
   std::vector<double> offset_of(const Hypothesis& other, int poses) const;

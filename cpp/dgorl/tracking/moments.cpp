@@ -31,11 +31,12 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
     const int state = mixture.state_of(mixture.members[k].odometry[OdometryCalibration::kForward]);
     scales += h.gaussian.value(state);
     count += state != kNoState;
-    center += poses.mean.segment<2>(3 * k) / mixture.size();
+    center += poses.mean.segment<2>(x_state(k)) / mixture.size();
   }
   if (count == 0.0) return;
   Eigen::VectorXd change = Eigen::VectorXd::Zero(poses.mean.size());
-  for (int k = 0; k < mixture.size(); ++k) change.segment<2>(3 * k) = poses.mean.segment<2>(3 * k) - center;
+  for (int k = 0; k < mixture.size(); ++k)
+    change.segment<2>(x_state(k)) = poses.mean.segment<2>(x_state(k)) - center;
   const double of_wheels = mixture.model->wrong_scale_probability * square(scales / count);
   const double of_clutter = square(kClutterSpread * clutter_excess(*mixture.model, h));
   poses.covariance += (of_wheels + of_clutter) * change.lazyProduct(change.transpose());
@@ -69,11 +70,11 @@ std::vector<Pose> mean_poses(const Mixture& mixture) {
   const std::vector<double> shares = mixture.shares();
   std::vector<Pose> out;
   for (int k = 0; k < mixture.size(); ++k) {
-    const double heading = mixture.best().gaussian[3 * k + 2];
+    const double heading = mixture.best().gaussian[heading_state(k)];
     Vector3 mean(0.0, 0.0, heading);
     for (std::size_t j = 0; j < shares.size(); ++j) {
       const Gaussian& g = mixture.hypotheses[j].gaussian;
-      mean += shares[j] * Vector3(g[3 * k], g[3 * k + 1], wrap(g[3 * k + 2] - heading));
+      mean += shares[j] * Vector3(g[x_state(k)], g[y_state(k)], wrap(g[heading_state(k)] - heading));
     }
     out.emplace_back(mean.data());
   }
@@ -98,17 +99,17 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
     place.turn_scale = OdometryCalibration::turn_scale_of(place.twist, segment.uses_gyro(reached));
   }
   std::vector<Poses> out;
-  Recycled<LinearForm> rows(3 * count);
+  Recycled<LinearForm> rows(count_states(count));
   const int offset = is_published ? find_shared_offset(mixture, component) : kNoParameter;
   const int offset_state = mixture.state_of(offset);
-  Eigen::VectorXd with_offset(3 * count);
+  Eigen::VectorXd with_offset(count_states(count));
   std::vector<int> probed;
   for (int k = 0; k < mixture.size() && is_published; ++k)
     if (mixture.members[k].turn_probe != kNoState) probed.push_back(k);
-  Matrix with_probes(3 * count, probed.size());
+  Matrix with_probes(count_states(count), probed.size());
   std::vector<double> product(mixture.best().gaussian.size());
   for (const Hypothesis& h : mixture.hypotheses) {
-    Poses poses{Eigen::VectorXd(3 * count), Matrix::Zero(3 * count, 3 * count)};
+    Poses poses{Eigen::VectorXd(count_states(count)), Matrix::Zero(count_states(count), count_states(count))};
     for (int k = 0; k < count; ++k) {
       SensorPose body = locate_sensor(mixture, h, places[k], kNoParameter, false);
       Vector3 ahead = forecasts[k].delta.vec();
@@ -118,18 +119,18 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
                     .corrected_motion(ahead, now - mixture.members[k].stamp);
       if (h.choices.is_stalled(k)) ahead = in_stall(ahead, mixture.members[k].odometry_record.senses_turn);
       const Vector2 move = body.pose.rotate(ahead.head<2>());
-      poses.mean.segment<3>(3 * k) = body.pose.vec() + Vector3(move.x(), move.y(), ahead.z());
+      poses.mean.segment<3>(x_state(k)) = body.pose.vec() + Vector3(move.x(), move.y(), ahead.z());
       for (int axis = 0; axis < 3; ++axis) {
-        rows[3 * k + axis].size = 0;
+        rows[pose_state(k, axis)].size = 0;
         const double by_heading = axis < 2 ? quarter_turn(move)[axis] : 0.0;
         for (int j = 0; j < body.rows[axis].size; ++j)
-          rows[3 * k + axis].add(body.rows[axis].index[j],
-                                 body.rows[axis].factor[j] + by_heading * body.rows[2].factor[j]);
+          rows[pose_state(k, axis)].add(body.rows[axis].index[j],
+                                        body.rows[axis].factor[j] + by_heading * body.rows[2].factor[j]);
       }
-      poses.covariance.block<3, 3>(3 * k, 3 * k) =
-          rotate_covariance(poses.mean[3 * k + 2], forecasts[k].covariance);
+      poses.covariance.block<3, 3>(x_state(k), x_state(k)) =
+          rotate_covariance(poses.mean[heading_state(k)], forecasts[k].covariance);
     }
-    for (int i = 0; i < 3 * count; ++i) {
+    for (int i = 0; i < count_states(count); ++i) {
       h.gaussian.times(rows[i], product.data());
       if (offset_state != kNoState) with_offset[i] = product[offset_state];
       for (std::size_t j = 0; j < probed.size(); ++j)
@@ -152,7 +153,7 @@ Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
   Poses out{Eigen::VectorXd::Zero(first.size()), Matrix::Zero(first.size(), first.size())};
   for (std::size_t k = 0; k < parts.size(); ++k) {
     Eigen::VectorXd offset = parts[k].mean - first;
-    for (Eigen::Index heading = 2; heading < offset.size(); heading += 3)
+    for (Eigen::Index heading = heading_state(0); heading < offset.size(); heading += kPoseStates)
       offset[heading] = wrap(offset[heading]);
     out.mean += shares[k] * offset;
     out.covariance += shares[k] * (parts[k].covariance + offset.lazyProduct(offset.transpose()));
@@ -193,11 +194,13 @@ std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts
 
 Team to_team(const Poses& poses, const Mixture& mixture) {
   const bool has_world = mixture.has_world;
-  const Eigen::Index count = poses.mean.size() / 3, world = 3 * (count - 1);
+  const int count = static_cast<int>(poses.mean.size()) / kPoseStates;
+  const int world = x_state(count - 1);
   const Pose frame = has_world ? Pose(&poses.mean[world]) : Pose();
   Team team{{}, poses.covariance};
   Matrix& covariance = team.covariance;
-  for (Eigen::Index k = 0, x = 0; k < count; ++k, x += 3) {
+  for (int k = 0; k < count; ++k) {
+    const int x = x_state(k);
     const Pose pose(&poses.mean[x]);
     const Vector2 apart = pose.position() - frame.position(),
                   position = mixture.anchor + frame.unrotate(apart);

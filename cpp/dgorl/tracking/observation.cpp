@@ -62,10 +62,12 @@ SensorMotion move_sensor(const Mixture& mixture, const Hypothesis& h, const Sens
 SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPlace& place, int delay,
                      bool has_lever_arm, const SensorMotion& own, const SensorMotion& denoised) {
   const Gaussian& g = h.gaussian;
-  const int x = 3 * place.member;
+  const int x = x_state(place.member);
+  const int y = y_state(place.member);
+  const int heading = heading_state(place.member);
   // Each correction of a lever arm would seem to show an unknown heading, so such a member lies at its
   // sensor.
-  has_lever_arm &= g.covariance(x + 2, x + 2) <= kUnknownHeading;
+  has_lever_arm &= g.covariance(heading, heading) <= kUnknownHeading;
   const auto state = [&](int k) {
     return has_lever_arm || k <= Calibration::kLag ? odometry_state(mixture, place, k) : kNoState;
   };
@@ -83,8 +85,8 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   };
   const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
   add(x, {1.0, 0.0}, 0.0);
-  add(x + 1, {0.0, 1.0}, 0.0);
-  add(x + 2, quarter_turn(denoised.moved + arm), 1.0);
+  add(y, {0.0, 1.0}, 0.0);
+  add(heading, quarter_turn(denoised.moved + arm), 1.0);
   add(state(Calibration::kForward), denoised.moved, 0.0);
   if (!h.scaled.empty())  // The estimated lever arm grows with the team too, but a configured one does not.
     add(mixture.scale_state, position - h.scaled[place.member] - denoised.moved - body.rotate(place.antenna),
@@ -96,7 +98,7 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   add(left, axes.rotate({0.0, 1.0}), 0.0);
   const double factor = place.noise > 0.0 ? h.noise_factors(mixture.members[place.member]).x() : 0.0;
   out.rest = place.noise * square(factor) + square(place.detour) +
-             (own.moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(x + 2, x + 2)), 2.0);
+             (own.moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(heading, heading)), 2.0);
   return out;
 }
 
@@ -183,7 +185,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   const double planar = std::max(apart.norm(), Range::kNearest);
   const double distance = std::sqrt(square(planar) + square(z.height));
   const Vector2 along = apart / planar;
-  const Matrix2 of_offset = h.gaussian.covariance_of_difference(3 * z.a.member, 3 * z.b.member);
+  const Matrix2 of_offset = h.gaussian.covariance_of_difference(x_state(z.a.member), x_state(z.b.member));
   const double across_variance = std::max(quarter_turn(along).dot(of_offset * quarter_turn(along)), 0.0);
   const int gain = mixture.state_of(source.gain);
 

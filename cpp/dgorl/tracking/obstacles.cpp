@@ -32,12 +32,11 @@ std::pair<Vector2, double> locate_in_world(const Mixture& mixture, const SensorP
   const Hypothesis& h = mixture.best();
   const Pose world = h.pose(mixture.size());
   const Vector2 arm = locate_sensor(mixture, h, place, delay, true).pose.position() - world.position();
-  const int of_member = 3 * place.member;
-  const int of_world = 3 * mixture.size();
   double variance = 0.0;
   for (int axis = 0; axis < 2; ++axis) {
     LinearForm row;
-    row.add(of_member + axis, 1.0).add(of_world + axis, -1.0).add(of_world + 2, -quarter_turn(arm)[axis]);
+    row.add(pose_state(place.member, axis), 1.0).add(pose_state(mixture.size(), axis), -1.0);
+    row.add(heading_state(mixture.size()), -quarter_turn(arm)[axis]);
     variance += h.gaussian.variance(row);
   }
   return {mixture.anchor + world.unrotate(arm), std::sqrt(std::max(variance, 0.0))};

@@ -50,8 +50,9 @@ void find_formations(const Mixture& mixture, Hypothesis& h, const std::vector<Od
     for (int b = 0; b < a && is_driving(a); ++b) {
       if (steps[b].duration != steps[a].duration || !is_driving(b) || group[a] == group[b]) continue;
       const Gaussian& g = h.gaussian;
-      const double gap = g.covariance(3 * a + 2, 3 * a + 2) + g.covariance(3 * b + 2, 3 * b + 2) -
-                         2.0 * g.covariance(3 * a + 2, 3 * b + 2);
+      const double gap = g.covariance(heading_state(a), heading_state(a)) +
+                         g.covariance(heading_state(b), heading_state(b)) -
+                         2.0 * g.covariance(heading_state(a), heading_state(b));
       const double of_headings =
           square(kSignificant) * recent[a].squaredNorm() * std::min(gap, square(kLargestHeadingGap));
       if ((recent[a] - recent[b]).squaredNorm() < noise[a] + noise[b] + of_headings)
@@ -247,7 +248,7 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
   std::vector<Pose> poses(n);
   std::vector<Vector2> moves(n), recent(n);
   std::vector<double> significant_turns(n);
-  std::vector<LinearForm> rows(3 * n);
+  std::vector<LinearForm> rows(count_states(n));
   for (Hypothesis& h : mixture.hypotheses) {
     for (int k = 0; k < n; ++k) {
       const Calibration calibration = mixture.calibration_of(h, k);
@@ -269,16 +270,16 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
     }
     find_formations(mixture, h, steps, recent);
     const std::vector<Vector2> denoised = denoise_moves(h, moves, significant_turns);
-    for (int k = 0, x = 0; k < n; ++k, x += 3) {
+    for (int k = 0; k < n; ++k) {
       auto& by = motions[k].by_parameters;
       const Vector2 across = quarter_turn(denoised[k]);
       by.topRows<2>() = 0.5 * across * by.row(2);
       by.col(Calibration::kForward).head<2>() = denoised[k];
       if (!h.scaled.empty()) h.scaled[k] += denoised[k];
       for (int axis = 0; axis < 3; ++axis) {
-        LinearForm& row = rows[x + axis];
+        LinearForm& row = rows[pose_state(k, axis)];
         row.size = 0;
-        row.add(x + axis, 1.0).add(x + 2, axis < 2 ? across[axis] : 0.0);
+        row.add(pose_state(k, axis), 1.0).add(heading_state(k), axis < 2 ? across[axis] : 0.0);
         for (int p = 0; p < Calibration::kLag; ++p)
           row.add(mixture.state_of(mixture.members[k].odometry[p]), by(axis, p));
         row.add(mixture.members[k].turn_probe, by_turn_scales(motions[k])[axis]);
@@ -295,9 +296,10 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
 }
 
 void add_pose_noise(Hypothesis& h, int pose, const Matrix3& noise) {
-  const Matrix3 turned = rotate_covariance(h.gaussian[3 * pose + 2], noise);
+  const Matrix3 turned = rotate_covariance(h.gaussian[heading_state(pose)], noise);
   for (int i = 0; i < 3; ++i)
-    for (int j = i; j < 3; ++j) h.gaussian.add_covariance(3 * pose + i, 3 * pose + j, turned(i, j));
+    for (int j = i; j < 3; ++j)
+      h.gaussian.add_covariance(pose_state(pose, i), pose_state(pose, j), turned(i, j));
 }
 
 }  // namespace dgorl

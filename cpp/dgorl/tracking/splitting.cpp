@@ -41,7 +41,7 @@ bool shows_heading(const Mixture& mixture, const Hypothesis& h, int member,
 
 bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double>& speeds) {
   for (int k = 0; k < mixture.size(); ++k) {
-    const double variance = mixture.hypotheses[index].gaussian.covariance(3 * k + 2, 3 * k + 2);
+    const double variance = mixture.hypotheses[index].gaussian.covariance(heading_state(k), heading_state(k));
     if (!shows_heading(mixture, mixture.hypotheses[index], k, speeds) || variance <= kUnknownHeading)
       continue;
     std::vector<Part> parts;
@@ -52,7 +52,7 @@ bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double
       total += parts.back().probability;
     }
     for (Part& part : parts) part.probability /= total;
-    divide(mixture, index, LinearForm().add(3 * k + 2, 1.0), kHeadingSigma, parts);
+    divide(mixture, index, LinearForm().add(heading_state(k), 1.0), kHeadingSigma, parts);
     mixture.resolving = kResolvingKeyframes;
     return true;
   }
@@ -67,14 +67,17 @@ void split_largest_bend(Mixture& mixture, std::size_t index, const std::vector<d
     const int a = static_cast<int>(link.key[1]), b = static_cast<int>(link.key[2]);
     const Vector2 apart = h.position(a) - h.position(b), side = quarter_turn(apart).normalized();
     LinearForm across;
-    across.add(3 * a, side.x()).add(3 * a + 1, side.y()).add(3 * b, -side.x()).add(3 * b + 1, -side.y());
+    across.add(x_state(a), side.x())
+        .add(y_state(a), side.y())
+        .add(x_state(b), -side.x())
+        .add(y_state(b), -side.y());
     largest.consider(h, across, std::hypot(apart.norm(), link.height));
   }
   // A heading error shortens the progress of a robot whatever its sign, which one Gaussian would have to
   // guess.
   for (int k = 0; k < mixture.size(); ++k)
     if (shows_heading(mixture, h, k, speeds))
-      largest.consider(h, LinearForm().add(3 * k + 2, 1.0), 1.0 / (speeds[k] * kBendTime));
+      largest.consider(h, LinearForm().add(heading_state(k), 1.0), 1.0 / (speeds[k] * kBendTime));
   largest.split(mixture, index);
 }
 

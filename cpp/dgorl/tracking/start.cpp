@@ -16,10 +16,10 @@ void add_pose_covariance(Hypothesis& h, const std::vector<int>& poses, const Mat
   const int count = static_cast<int>(poses.size());
   for (int a = 0; a < count; ++a)
     for (int b = a; b < count; ++b) {
-      const Matrix3 block = axes(a) * covariance.block<3, 3>(3 * a, 3 * b) * axes(b).transpose();
+      const Matrix3 block = axes(a) * covariance.block<3, 3>(x_state(a), x_state(b)) * axes(b).transpose();
       for (int i = 0; i < 3; ++i)
         for (int j = a == b ? i : 0; j < 3; ++j)
-          h.gaussian.add_covariance(3 * poses[a] + i, 3 * poses[b] + j, block(i, j));
+          h.gaussian.add_covariance(pose_state(poses[a], i), pose_state(poses[b], j), block(i, j));
     }
 }
 
@@ -27,7 +27,7 @@ void add_pose_covariance(Hypothesis& h, const std::vector<int>& poses, const Mat
 
 Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp) {
   const int n = mixture.size();
-  if (mixture.has_world) mixture.anchor = poses.segment<2>(3 * n);
+  if (mixture.has_world) mixture.anchor = poses.segment<2>(x_state(n));
   mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
   Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
   h.sources.resize(mixture.model->sources.size());
@@ -53,23 +53,24 @@ Track join_track(const Track& earlier, const Continuation& continuation, Mixture
     mixture.members[k].odometry_record = before.members[there].odometry_record;
     mixture.members[k].stamp = before.members[there].stamp;
   }
-  if (mixture.has_world) mixture.anchor = before.has_world ? before.anchor : Vector2(poses.segment<2>(3 * n));
+  if (mixture.has_world)
+    mixture.anchor = before.has_world ? before.anchor : Vector2(poses.segment<2>(x_state(n)));
   mixture.inherit(before, continuation.poses, continuation.parameters,
                   std::vector<char>(before.links.size(), 1));
 
   const Pose origin =
-      anchor == n ? Pose(mixture.anchor.x(), mixture.anchor.y(), 0.0) : Pose(&poses[3 * anchor]);
+      anchor == n ? Pose(mixture.anchor.x(), mixture.anchor.y(), 0.0) : Pose(&poses[x_state(anchor)]);
   for (Hypothesis& h : mixture.hypotheses) {
-    std::vector<LinearForm> rows(3 * mixture.poses());
-    for (int x = 0; x < 3 * mixture.poses(); ++x) rows[x].add(x, 1.0);
+    std::vector<LinearForm> rows(count_states(mixture.poses()));
+    for (int x = 0; x < count_states(mixture.poses()); ++x) rows[x].add(x, 1.0);
     const Pose base = h.pose(anchor);
     for (const int k : added) {
-      const Vector2 arm = base.rotate(origin.unrotate(poses.segment<2>(3 * k) - origin.position()));
-      h.set_pose(k, base.position() + arm, base.theta + poses[3 * k + 2] - origin.theta);
+      const Vector2 arm = base.rotate(origin.unrotate(poses.segment<2>(x_state(k)) - origin.position()));
+      h.set_pose(k, base.position() + arm, base.theta + poses[heading_state(k)] - origin.theta);
       for (int axis = 0; axis < 3; ++axis)
-        rows[3 * k + axis]
-            .add(3 * anchor + axis, 1.0)
-            .add(3 * anchor + 2, axis < 2 ? quarter_turn(arm)[axis] : 0.0);
+        rows[pose_state(k, axis)]
+            .add(pose_state(anchor, axis), 1.0)
+            .add(heading_state(anchor), axis < 2 ? quarter_turn(arm)[axis] : 0.0);
     }
     h.gaussian.transform(rows);
     add_pose_covariance(h, added, covariance);

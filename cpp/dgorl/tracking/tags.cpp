@@ -47,7 +47,7 @@ Sighting SensorLocator::locate(Sighting out) {
     for (std::size_t k = 1; k < shares.size(); ++k) {
       const Hypothesis& h = members_.hypotheses[k];
       doubt.position += 0.5 * shares[k] * (h.position(member) - best.position(member)).squaredNorm();
-      doubt.heading += shares[k] * square(wrap(h.gaussian[3 * member + 2] - g[3 * member + 2]));
+      doubt.heading += shares[k] * square(wrap(h.gaussian[heading_state(member)] - g[heading_state(member)]));
     }
   }
   const int offset = members_.members[member].offsets[z.source];
@@ -97,9 +97,9 @@ TagMode last_state(const Track& track, const Component& component, int member) {
   const Mixture& mixture = track.mixture;
   const double reached = mixture.members[member].stamp;
   const Poses poses = mix(poses_at(mixture, component, -INFINITY, true), mixture.shares());
-  const Pose pose(&poses.mean[3 * member]);
+  const Pose pose(&poses.mean[x_state(member)]);
   const Vector2 velocity = pose.rotate(component.members[member].segment->twist_at(reached).head<2>());
-  return {1.0, pose.position(), velocity, poses.covariance.block<2, 2>(3 * member, 3 * member)};
+  return {1.0, pose.position(), velocity, poses.covariance.block<2, 2>(x_state(member), x_state(member))};
 }
 
 }  // namespace
@@ -164,16 +164,18 @@ bool add_tags(const Track& track, const Component& component, const std::vector<
           mode.covariance + 0.5 * arm * Matrix2::Identity();
     }
     if (radio < 0 || modes[k].empty() || component.radios[radio].member < 0) continue;
-    const int x = 3 * component.radios[radio].member;
+    const int x = x_state(component.radios[radio].member);
     members.mean.segment<2>(x) = all.poses[whole].position();
     members.covariance.middleRows<2>(x).setZero();
     members.covariance.middleCols<2>(x).setZero();
     members.covariance.block<2, 2>(x, x) = all.covariances[whole].topLeftCorner<2, 2>();
     has_replaced = true;
   }
-  for (int k = 0, x = 0; k < n; ++k, x += 3) {
+  for (int k = 0; k < n; ++k) {
+    const int x = x_state(k);
     all.poses[k] = Pose(&members.mean[x]);
-    all.covariances[k] = rotate_covariance(-members.mean[x + 2], members.covariance.block<3, 3>(x, x));
+    all.covariances[k] =
+        rotate_covariance(-members.mean[heading_state(k)], members.covariance.block<3, 3>(x, x));
   }
   if (track.mixture.has_world) {
     const Pose to_origin(-track.mixture.anchor.x(), -track.mixture.anchor.y(), 0.0);

@@ -265,7 +265,7 @@ void add_kidnappings(const Track& track, Poses& poses) {
     const FilterStatistics& statistics = mixture.model->statistics;
     const double log_odds = blame(track, h)[k].evidence - statistics.fault_cost;
     const double share = 1.0 / (1.0 + std::exp(-statistics.tempering * log_odds));
-    poses.covariance.diagonal().segment<2>(3 * k).array() += share * square(largest[k]);
+    poses.covariance.diagonal().segment<2>(x_state(k)).array() += share * square(largest[k]);
   }
 }
 
@@ -307,6 +307,11 @@ double log_total_weight(const Mixture& mixture) {
   return mixture.best().weight + std::log(sum);
 }
 
+TracedMeasurement trace_of(const Observation& z, const LinkInnovation& found, double unit) {
+  return {z.stamp,  z.source, z.a.member, z.b.member, found.value / unit, std::sqrt(found.variance) / unit,
+          found.use};
+}
+
 // Advances a track to the time `to` [s], which is at most the next keyframe. Returns as `update_suspects`
 // does. If `scores` is given, it receives those of the scalar measurements.
 bool advance(Track& track, const Component& component, const Reader& reader, double to,
@@ -328,13 +333,15 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
     for (const Observation& z : reader.observations(mixture, from, track.stamp)) {
       const double before = scores ? log_total_weight(mixture) : 0.0;
-      const bool is_clear = correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp)).is_clear;
+      const Verdict verdict = correct(mixture, z, is_used(z.a.member, z.b.member, z.stamp));
+      if (track.trace)
+        track.trace->push_back(trace_of(z, verdict.innovation, component.sources[z.source].unit));
       if (!scores) continue;
       double factor = 0.0;
       for (const int end : {z.a.member, z.b.member})
         factor = std::max(factor, mixture.best().noise_factors(mixture.members[end]).maxCoeff());
       scores->push_back(
-          {z.a.member, z.b.member, log_total_weight(mixture) - before, is_clear, std::log2(factor)});
+          {z.a.member, z.b.member, log_total_weight(mixture) - before, verdict.is_clear, std::log2(factor)});
     }
     for (const int k : arrived)
       if (!track.aside[k].holds_at(track.stamp)) keep_in_free_space(mixture, k);
@@ -495,6 +502,12 @@ std::pair<Track, std::vector<Score>> Tracker::score(const Component& component, 
     }
   }
   return {std::move(track), std::move(scores)};
+}
+
+std::vector<TracedMeasurement> Tracker::trace(const Component& component, double now) const {
+  Track first = *start();
+  first.trace.emplace();
+  return *Tracker(std::move(first)).run(component, now)->trace;
 }
 
 Published publish(const Track& track, const Component& component) {

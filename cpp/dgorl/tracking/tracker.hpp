@@ -1,6 +1,7 @@
 // The tracker, which follows a component from one checkpoint to any later time.
 #pragma once
 
+#include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/tag.hpp"
 
 namespace dgorl {
@@ -9,6 +10,14 @@ namespace dgorl {
 struct Aside {
   double since = INFINITY, detected = INFINITY, until = INFINITY;  // It cannot end before it was detected.
   bool holds_at(double stamp) const { return since <= stamp && stamp < until; }
+};
+
+// The innovation of one scalar measurement between the members `a` and `b`, in the unit of its source.
+struct TracedMeasurement {
+  double stamp;
+  int source, a, b;
+  double innovation, sigma;
+  LinkUse use;
 };
 
 // Everything that the tracker knows at the time `stamp` [s].
@@ -20,6 +29,7 @@ struct Track {
   // poses.
   Eigen::MatrixXi jumps;
   std::vector<Tag> tags = {};
+  std::optional<std::vector<TracedMeasurement>> trace = {};  // Only Tracker::trace keeps one.
 
   // Returns the sum over the links of their squared, normalized sums of innovations since the last
   // checkpoint, and the number of these links. Weights cannot show that all hypotheses are wrong, but this
@@ -102,6 +112,8 @@ class Tracker {
   // Returns the track at the time `now` [s] without its paths and labels, and the score of each measurement.
   // No member is set aside, so that the scores of different data can be compared.
   std::pair<Track, std::vector<Score>> score(const Component& component, double now) const;
+  // Repeats a run, and returns the innovations of its scalar measurements.
+  std::vector<TracedMeasurement> trace(const Component& component, double now) const;
   // Frees the cache, and packs the start until the next run. Old checkpoints take most of an agent's memory.
   void forget();
 

@@ -91,7 +91,7 @@ void try_creep(Mixture& mixture, int member, const Vector3& twist) {
   const double speed = twist.head<2>().norm();
   if (member >= kMaxOddRobots) return;
   const auto is_uncertain = [&](const Hypothesis& h, double sigma) {
-    return h.gaussian.covariance(3 * member + 2, 3 * member + 2) > square(sigma);
+    return h.gaussian.covariance(heading_state(member), heading_state(member)) > square(sigma);
   };
   const bool is_slow = speed < statistics.creep_speed;
   mixture.members[member].odometry_record.is_slow = is_slow;
