@@ -90,6 +90,7 @@ nav:
       - reference/ros-bags.md
       - reference/fixes.md
       - reference/outputs.md
+      - reference/events.md
       - reference/trust.md
       - reference/statuses.md
       - reference/maneuvers.md
@@ -102,6 +103,7 @@ nav:
       - project/CHANGELOG.md
   - Explanation:
       - method.md
+      - tracker.md
       - live-protocol.md
       - results.md
       - project/benchmarks/RESULTS.md

@@ -1,4 +1,4 @@
-"""Draw the figures of docs/concepts.md, and the report of the demo, into docs/images. The report needs Chromium."""
+"""Draw the figures of docs/concepts.md, and two views of the report, into docs/images. Those need Chromium."""
 
 from __future__ import annotations
 
@@ -93,8 +93,26 @@ def report(path: Path) -> None:
         page.screenshot(path=path, clip={"x": 0, "y": 0, "width": 1288, "height": 796})
 
 
+def decisions(path: Path) -> None:
+    """Take a screenshot of the events and innovations in the example of the page on troubleshooting."""
+    scenario = "--robots 3 --sensors range --area 15 --steps 180 --teleport r3@45:3 --seed 1"
+    with TemporaryDirectory() as folder, sync_playwright() as playwright:
+        for command in (f"simulate {scenario} -o log", "run log --trace -o out"):
+            subprocess.run([sys.executable, "-m", "dgorl", *command.split()], cwd=folder, check=True)
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_page(viewport={"width": 1100, "height": 850})
+        page.goto(f"{Path(folder, 'out/report.html').as_uri()}#ego=r1&peer=r3&t=70")
+        page.wait_for_selector("body[data-ready=yes]")
+        area = page.locator("#events-section").bounding_box()
+        last = page.locator("#innovations-section").bounding_box()
+        assert area is not None
+        assert last is not None
+        area["height"] = last["y"] + last["height"] - area["y"]
+        page.screenshot(path=path, clip=area, full_page=True)
+
+
 def main() -> None:
-    for draw in (frames, observable, report):
+    for draw in (frames, observable, report, decisions):
         draw(IMAGES / f"{draw.__name__}.png")
 
 

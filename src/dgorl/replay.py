@@ -18,6 +18,7 @@ from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import Event, NewEvents
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.slow_odometry import SlowSteps, Timestamps
 from dgorl.estimator.output.team_now import TeamNow
@@ -60,6 +61,8 @@ class Tick:
     cpu_s: Mapping[str, float]
     exchanges: tuple[Exchange, ...] = ()
     """The messages that each component exchanged in this update, if the optimization is distributed."""
+    events: tuple[Event, ...] = ()
+    """The estimator's new decisions. If each robot estimates its own neighborhood, they are those of the first ego."""
 
 
 class Replay:
@@ -133,8 +136,10 @@ class Replay:
         return self._count
 
     def __iter__(self) -> Iterator[Tick]:
+        new_events = NewEvents()
         for step in self._steps:
             now = step.now
+            events: tuple[Event, ...] = ()
             exchanges: tuple[Exchange, ...] = ()
             estimates: dict[str, Estimate] = {}
             cpu_s: dict[str, float] = {}
@@ -160,13 +165,14 @@ class Replay:
                 state = team.update(now)
                 if isinstance(state, TeamNow):
                     exchanges += state.exchanges
+                    events = events if k else new_events.among(state.events)
                 shared_s = time.process_time() - began
                 for ego in egos:
                     began = time.process_time()
                     estimates[ego] = team.view(ego, state, now).of_team(() if ego == WORLD else self.robots)
                     cpu_s[ego] = shared_s + time.process_time() - began
             if step.now in self._span:
-                yield Tick(now, estimates, cpu_s, exchanges)
+                yield Tick(now, estimates, cpu_s, exchanges, events)
 
     def _make(self, configuration: Configuration, around: str | None, beside: TeamEstimator | None) -> TeamEstimator:
         """Create an estimator for the whole team, or only for the neighborhood of the robot ``around``.

@@ -78,7 +78,7 @@ def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_pa
     after = contents(out)
     assert user_files.items() <= after.items()
     pairs = {f"relative/r1/{peer}.{end}" for peer in ("r2", "r3", "world") for end in ("csv", "tum", "truth.tum")}
-    tables = {"summary.json", "formation.csv", "calibration.csv", "links.csv", "team_frame.csv"}
+    tables = {"summary.json", "events.csv", "formation.csv", "calibration.csv", "links.csv", "team_frame.csv"}
     assert after.keys() - user_files.keys() == {MANIFEST, *tables, *pairs}
 
 

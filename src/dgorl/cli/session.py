@@ -29,12 +29,20 @@ from dgorl.diagnostics.stray_fixes import check_stray_fixes
 from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
+from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.obstacles import describe_misplaced_map
 from dgorl.evaluation.records import Records, collect
-from dgorl.evaluation.result_folder import REPORT, RESULTS, planned_files, smoothed_files, unrecorded_results
+from dgorl.evaluation.result_folder import (
+    REPORT,
+    RESULTS,
+    TRACE_FILES,
+    planned_files,
+    smoothed_files,
+    unrecorded_results,
+)
 from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
 from dgorl.evaluation.suspicions import find_suspicions
@@ -97,6 +105,7 @@ class Session:
     site_map: SiteMap | None = None
     reading_options: tuple[str, ...] = ()
     """The arguments with which another command reads the same data."""
+    with_trace: bool = False
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -255,17 +264,12 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         )
     _restrict(ticks, session.span)
     _check_result_size(log, ticks)
-    about = describe_input(log, configuration, session.initial) | {"estimator": session.estimator}
-    if len(session.paths) > 1:
-        paths = [str(path.absolute()) for path in session.paths]
-        about |= {"log": paths[0], "logs": paths}
-    if ticks.pauses:
-        about["pauses"] = [list(pause) for pause in ticks.pauses]
-    if session.estimator not in OURS and session.initial == "unknown":
-        about["starts"] = "the first poses that dgorl tracked"
+    about = _describe_run(session, log, configuration, ticks)
     planned = planned_files(ticks.egos, sorted({*log.members, *corrected.tags}), with_report=session.with_report)
     smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
     planned += smoothed_files(log.robots) if smoother else []
+    planned += TRACE_FILES if session.with_trace else ()
+    trace = Trace() if session.with_trace else None
     figures: list[Path] = []
     shown_log = crop(log, session.span)
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
@@ -273,11 +277,14 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     with gc_frozen(), writing as folder, _with_live_view(ticks, session) as shown:
         updates = _with_progress(shown, len(ticks), errors)
         if smoother is None:
-            records = collect(updates, log.truth)
+            with collect_trace(trace):
+                records = collect(updates, log.truth)
         else:
-            live = list(smoother.follow(ticks, updates))
+            with collect_trace(trace):
+                live = list(smoother.follow(ticks, updates))
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
+        records = replace(records, trace=trace and trace.since(float(records.stamps[0])))
         if configuration.clock == "shared":
             records = with_tag_readings(records, shown_log.measurements, corrected)
         if session.estimator in OURS:
@@ -302,6 +309,19 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
 
 
+def _describe_run(session: Session, log: Log, configuration: Configuration, ticks: Replay) -> dict[str, Any]:
+    """Return the first entries of the summary. ``log`` has its corrections."""
+    about = describe_input(log, configuration, session.initial) | {"estimator": session.estimator}
+    if len(session.paths) > 1:
+        paths = [str(path.absolute()) for path in session.paths]
+        about |= {"log": paths[0], "logs": paths}
+    if ticks.pauses:
+        about["pauses"] = [list(pause) for pause in ticks.pauses]
+    if session.estimator not in OURS and session.initial == "unknown":
+        about["starts"] = "the first poses that dgorl tracked"
+    return about
+
+
 def _explain_poor_results(session: Session, log: Log, records: Records, configuration: Configuration) -> dict[str, Any]:
     """Return the summary's entries on likely mistakes and on missing world poses. ``log`` has its corrections."""
     entries: dict[str, Any] = {}
@@ -323,7 +343,10 @@ def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Pa
     live = collect(smoothed.live, log.truth)
     write_trajectories(smoothed, log.truth, folder)
     records = replace(
-        collect(smoothed, log.truth), trajectories=compare_trajectories(smoothed, live), outages=live.outages
+        collect(smoothed, log.truth),
+        trajectories=compare_trajectories(smoothed, live),
+        outages=live.outages,
+        events=live.events,
     )
     return records, summarize_smoothing(smoothed, live) | {"cpu_s": time.process_time() - began}
 

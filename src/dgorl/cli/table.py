@@ -14,6 +14,7 @@ from dgorl.cli.terminal import describe_team, plain_text, print_line
 from dgorl.configuration import tags_in
 from dgorl.evaluation.links import blocked_share, describe_blocked_ranges, describe_outlier_links
 from dgorl.evaluation.obstacles import describe_excess
+from dgorl.evaluation.overturned import describe_overturned
 from dgorl.evaluation.sensors import (
     CALIBRATE,
     describe_late_ranges,
@@ -130,6 +131,7 @@ def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
     for what, advice in (
         *outages,
         *describe_late_ranges(calibration),
+        *describe_overturned(summary.get("overturned", {})),
         *suspicions,
         *describe_stalls(summary.get("stalls", {})),
     ):

@@ -11,6 +11,7 @@
 - ``admission``: the one way into a track, which widens and judges proposed poses.
 - ``fixes``: proposes the world poses that fixes give.
 - ``saved``: the state from which an agent continues after a reload or a restart.
+- ``events``, ``trace``: the stream of decisions, and the innovations and weights behind them.
 - ``updates``: extends a checkpoint to the current time.
 - ``standstill``: the tests of whether a robot has moved.
 - ``recovery``: keeps an internal error from ending a run.

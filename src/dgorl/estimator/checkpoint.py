@@ -9,6 +9,7 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.calibration.priors import typical_rssi_noise
+from dgorl.estimator.events import Event
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.follower import Follower, left_out_of
 from dgorl.estimator.graph.component import Component
@@ -73,6 +74,8 @@ class Checkpoint:
     """Each robot's calibration when it was last proven."""
     radios: Radios = field(default_factory=Radios)
     """When each radio last had a range, and which ones have fallen silent."""
+    events: tuple[Event, ...] = field(default=(), compare=False)
+    """The decisions within the stored history, oldest first."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
     _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
 

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field, replace
 from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Origin, Proposal, admit, readmit_restarted
+from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, readmit_restarted
+from dgorl.estimator.events import Event, EventKind, collect_events, report, report_again
 from dgorl.estimator.fixes.outcome import FixOutcome, apply_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
@@ -43,8 +44,8 @@ class Follower:
     coasting: Sequence[Track] = ()
     _outcomes: dict[int, FixOutcome] = field(default_factory=dict, init=False)
     """What the fixes up to each whole second have made of the tracks."""
-    _started: tuple[object, float, Sequence[Track]] | None = field(default=None, init=False)
-    """What the tracks after the last known initial pose depend on, the time of that pose, and those tracks."""
+    _started: tuple[object, float, Sequence[Track], Sequence[Event]] | None = field(default=None, init=False)
+    """What the tracks after the last known initial pose depend on, the time of that pose, those tracks and events."""
 
     def invalidate(self, since: float = -inf) -> None:
         """Drop the tracks that have started from data that changed at or after ``since`` seconds."""
@@ -84,11 +85,12 @@ class Follower:
             stamp = max(link.stamp_robot for link in known)
             if self._started is None or self._started[0] != inputs:
                 started = tracks
-                with failures.guard(link.robot for link in known):
+                with collect_events(stamp) as events, failures.guard(link.robot for link in known):
                     started = self._start(view, links, stamp, now, failures)
-                self._started = inputs, stamp, started
+                self._started = inputs, stamp, started, events
                 self._outcomes.clear()
             tracks = self._started[2]
+            report_again(self._started[3])
             links = [link for link in links if link not in known]
         if view.fixes:
             begin = max((link.stamp_robot for link in known), default=self.stamp)
@@ -98,14 +100,18 @@ class Follower:
                     then = replace(step, now=float(second))
                     self._outcomes[second] = self._apply_fixes(then, outcome, links, failures)
                 outcome = self._outcomes[second]
+                report_again(outcome.events)
             tracks = outcome.tracks
         return _run_each(view, tracks, links, now, failures)
 
     def _apply_fixes(self, step: Step, outcome: FixOutcome, links: Sequence[Link], failures: Failures) -> FixOutcome:
-        with failures.guard(key for key in step.segments if key.robot in step.view.fixes):
+        with (
+            collect_events(step.now) as events,
+            failures.guard(key for key in step.segments if key.robot in step.view.fixes),
+        ):
             step = replace(step, valid_from=self.robots.valid_from)
             outcome = apply_fixes(step, outcome, links, self.robots)
-        return outcome
+        return replace(outcome, events=tuple(events))
 
     def _start(
         self, view: MeasurementView, links: Sequence[Link], stamp: float, now: float, failures: Failures
@@ -187,10 +193,12 @@ def _run_each(
 ) -> list[Run]:
     runs = []
     for track in tracks:
-        # Absurd measurements can make a state undetermined. The search then finds its robots again.
-        with failures.guard(track.component.segments), suppress(Undetermined):
-            if kept := readmit_restarted(view, track, now):
-                runs.append(kept.run(view, links, now))
+        with failures.guard(track.component.segments):
+            try:
+                if kept := readmit_restarted(view, track, now):
+                    runs.append(kept.run(view, links, now))
+            except Undetermined:  # Absurd measurements can cause that. The search then finds the robots again.
+                report(EventKind.REMOVAL, track.component.segments, Refusal.UNDETERMINED)
     return runs
 
 

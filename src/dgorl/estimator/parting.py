@@ -18,6 +18,7 @@ import numpy as np
 
 from dgorl.ellipse import major_sigma
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.contacts import recent_contacts
@@ -49,6 +50,7 @@ def part_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint
     if not parted:
         return checkpoint
     keys = {key for track in parted for key in track.component.segments}
+    report(EventKind.PARTING, keys, Evidence.LEFT, limit_m=TRACKING.parting_sigma_m)
     divided = replace(
         checkpoint,
         tracks=tuple(tracks),

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from dgorl.estimator.calibrating import calibrate, remember_calibration
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import collect_events
 from dgorl.estimator.evidence.challenges import run_challenges
 from dgorl.estimator.evidence.disputes import find_verdicts, settle_disputes
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
@@ -25,6 +26,7 @@ from dgorl.estimator.search import search_and_merge
 from dgorl.estimator.silence.radios import watch_radios
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.trace import extend_trace
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
 
@@ -38,13 +40,15 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
     failures = Failures()
     radios = previous.radios
     result = Checkpoint(now, members=previous.members, jumps=previous.jumps)
-    with failures.guard(segment.key for segment in view.segments):
+    with collect_events(now) as events, failures.guard(segment.key for segment in view.segments):
         if ego is not None and view.exceeds_neighborhood:
             previous, view = restrict_to_neighborhood(previous, view, ego, now)
         result = _run_stages(previous, view, now, failures)
     with failures.guard(()):
         radios = watch_radios(radios, result.applied_to(view), (*result.tracks, *result.coasting), result.members, now)
-    return replace(result, radios=radios, failed=frozenset(failures.segments) or result.failed)
+    earlier = (each for each in previous.events if each.stamp >= view.horizon(now) - view.given.period)
+    failed = frozenset(failures.segments) or result.failed
+    return replace(result, radios=radios, failed=failed, events=(*earlier, *dict.fromkeys(events)))
 
 
 def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failures: Failures) -> Checkpoint:
@@ -70,4 +74,5 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         merged = search_and_merge(report_members(parted, given), parted.applied_to(view), failures)
 
     counted = add_search_jumps(report_members(merged, given), followed.tracks, previous, view.given.status)
+    extend_trace(counted, followed.runs)
     return continue_tags(counted, followed, step.view)

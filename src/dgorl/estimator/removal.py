@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.marginalization import excerpt
 from dgorl.estimator.life_cycle.robots import Evidence
@@ -43,6 +44,7 @@ def remove_robots(
     """
     if not keys:
         return checkpoint
+    report(EventKind.REMOVAL, keys, evidence)
     loss = LOSSES[evidence]
     robots = checkpoint.robots.after(evidence, keys, since)
     sets = (each for each in checkpoint.hypothesis_sets if not loss.hypotheses or keys.isdisjoint(each.segments))

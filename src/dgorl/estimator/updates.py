@@ -48,11 +48,11 @@ class Updates:
         self.checkpoint = checkpoint
         self._follower = checkpoint.follower(view.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
-        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=(), coasting=(), learned={})
+        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=(), coasting=(), learned={}, events=())
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = checkpoint.robots.excluded
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
-        self._team = changed(team, parameters=checkpoint.calibration)
+        self._team = changed(team, parameters=checkpoint.calibration, events=checkpoint.events)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 

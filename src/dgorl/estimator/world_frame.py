@@ -11,6 +11,7 @@ from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.life_cycle.sources import SourceEvidence, Sources
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
@@ -106,6 +107,12 @@ class WorldPoses(NamedTuple):
 def give_up(before: WorldPoses, evidence: WorldEvidence, key: SegmentKey | None = None) -> WorldPoses:
     """Return the tracks without the world poses that some evidence costs. ``key`` is the segment that has a pose."""
     scope = SCOPES[evidence]
+    after = _without_poses(before, scope, key)
+    report(EventKind.WORLD, select_in_world(before.tracks) - select_in_world(after.tracks), evidence, scope)
+    return after
+
+
+def _without_poses(before: WorldPoses, scope: Scope, key: SegmentKey | None) -> WorldPoses:
     if scope is Scope.TRACKED:
         return before._replace(tracks=_without_world(before.tracks))
     if scope is Scope.EVERYBODY:

@@ -23,10 +23,13 @@ import dgorl
 from dgorl.configuration import Configuration, find_removals, overlay, site_map_of, supplied_settings
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
+from dgorl.estimator.events import Event
+from dgorl.estimator.trace import Innovation, Weight
 from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.outages import describe_outages
+from dgorl.evaluation.overturned import find_overturned
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, find_usual_odometry, suggest_settings
 from dgorl.evaluation.stalls import find_stalls
@@ -43,6 +46,7 @@ HYPOTHESES_HEADER = "t,rank,probability,x,y,theta,var_xx,var_xy,var_xt,var_yy,va
 CALIBRATION_HEADER = "t,robot,peer,parameter,value,sigma,released"
 LINKS_HEADER = "robot,peer,kind,readings,unfit,unfit_error,error,sigma"
 LINK_COUNTS_HEADER = "nlos,stale,recorded"
+EVENTS_HEADER = "t,robots,kind,cause,result,numbers"
 FORMATION_HEADER = "t,robot_a,robot_b,weight,erpmg,components,rank,needed_rank"
 TANGENT_HEADER = "var_tangent_xx,var_tangent_xy,var_tangent_xt,var_tangent_yy,var_tangent_yt,var_tangent_tt"
 HEIGHT_HEADER = "z,z_sigma"
@@ -88,6 +92,13 @@ def write(
         write_lines(directory / "formation.csv", formation_lines(records.formations))
     if records.calibrations:
         write_lines(directory / "calibration.csv", calibration_lines(records.calibrations))
+    if records.events:
+        write_lines(directory / "events.csv", events_lines(records.events))
+    if records.trace and records.trace.innovations:
+        write_lines(directory / "innovations.csv", trace_lines(records.trace.innovations))
+    if records.trace and records.trace.weights:
+        write_lines(directory / "weights.csv", trace_lines(records.trace.weights))
+    overturned = find_overturned(records.events)
     link_rows = links((*records.readings, *records.tag_readings), records.left_out, recorded)
     if link_rows:
         write_lines(directory / "links.csv", links_lines(link_rows))
@@ -102,8 +113,9 @@ def write(
         **({"suggested_settings": suggest_settings(calibration, configuration)} if wrong else {}),
         "odometry": find_usual_odometry(records.calibrations),
         "suspected": find_suspicions(records.between_robots()),
-        "faulty": find_suspicions(records.between_robots(), with_cleared=False),
-        "stalls": find_stalls(records.between_robots()),
+        "faulty": find_suspicions(records.between_robots(), overturned, with_cleared=False),
+        "stalls": find_stalls(records.between_robots(), overturned),
+        **({"overturned": overturned} if overturned else {}),
         "links": link_rows,
         **_distribution(records, configuration),
         "process": {"cpu_s": time.process_time(), "peak_rss_mb": peak_rss_mb()},
@@ -189,6 +201,26 @@ def formation_lines(formations: Iterable[TeamFormation]) -> Iterator[str]:
         for edge in formation.edges:
             robots = [quote(edge.a), quote(edge.b)]
             yield ",".join([_number(formation.stamp), *robots, _number(edge.weight), str(int(edge.kept)), *verdict])
+
+
+def events_lines(events: Iterable[Event]) -> Iterator[str]:
+    """Yield the lines of ``events.csv``: the estimator's decisions."""
+    yield EVENTS_HEADER
+    for event in events:
+        numbers = " ".join(f"{name}={value:.4g}" for name, value in event.numbers)
+        yield ",".join([_number(event.stamp), _field(event.robots), *event.words, numbers])
+
+
+def trace_lines(rows: Sequence[Innovation | Weight]) -> Iterator[str]:
+    """Yield the lines of ``innovations.csv`` or ``weights.csv``, whose columns are the fields of the rows."""
+    yield ",".join(rows[0]._fields)
+    yield from (",".join(map(_field, row)) for row in rows)
+
+
+def _field(value: object) -> str:
+    if isinstance(value, tuple):
+        return quote(" ".join(value))
+    return quote(value) if isinstance(value, str) else str(value)
 
 
 def calibration_lines(calibrations: Iterable[TeamCalibration]) -> Iterator[str]:

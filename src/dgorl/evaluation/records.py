@@ -25,7 +25,9 @@ from dgorl.estimate import (
     TeamPose,
     polar_of,
 )
+from dgorl.estimator.events import Event
 from dgorl.estimator.optimization.problem import Exchange
+from dgorl.estimator.trace import Trace
 from dgorl.evaluation.outages import Outages, outages_in
 from dgorl.measurements import WORLD
 from dgorl.replay import Tick
@@ -135,6 +137,8 @@ class Records:
         outages: For each silent radio or wrong fix, the time of the last update that reported it.
         team_frame_statuses: For each ego robot, how many updates had each status that gives no pose in the team frame.
         world_positions: The positions among surveyed beacons of each ego robot that at times had one, but no heading.
+        events: The estimator's decisions in the order of time.
+        trace: The innovations and the weights of the hypotheses, if they were collected.
     """
 
     egos: tuple[str, ...]
@@ -156,6 +160,8 @@ class Records:
     outages: Outages = field(default_factory=dict)
     team_frame_statuses: Mapping[str, Mapping[TeamFrameStatus, int]] = field(default_factory=dict)
     world_positions: Mapping[str, PairRecord] = field(default_factory=dict)
+    events: tuple[Event, ...] = ()
+    trace: Trace | None = None
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -187,7 +193,9 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     positions = defaultdict[str, dict[float, PeerEstimate]](dict)
     stalled: dict[str, set[int]] = {}
     outages: dict[SensorFault, float] = {}
+    events: list[Event] = []
     for tick in ticks:
+        events += tick.events
         outages.update(outages_in(tick))
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
@@ -199,6 +207,8 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
             link_states[formation.stamp] = {pair: state for graph in graphs for pair, state in graph.links.items()}
             readings += (edge for graph in graphs for edge in graph.readings)
             left_out += (row for graph in graphs for row in graph.left_out)
+        formations |= {e.formation.stamp: e.formation for e in last.values() if e.formation is not None}
+        calibrations |= {e.calibration.stamp: e.calibration for e in last.values() if e.calibration is not None}
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
             if estimate.stalled:
@@ -209,10 +219,6 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
                 team_frame_statuses[ego][estimate.team_frame_status] += 1
             if estimate.world_position is not None:
                 positions[ego][tick.stamp] = estimate.world_position
-            if estimate.formation is not None:
-                formations[estimate.formation.stamp] = estimate.formation
-            if estimate.calibration is not None:
-                calibrations[estimate.calibration.stamp] = estimate.calibration
             for peer, peer_estimate in estimate.items():
                 rows.setdefault((ego, peer), {})[len(stamps) - 1] = peer_estimate
                 vars(peer_estimate)  # This computes its texts. Unread, they would keep the whole update in memory.
@@ -237,6 +243,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(left_out),
         team_poses=team_poses,
         outages=outages,
+        events=tuple(sorted(events, key=lambda each: each.stamp)),
         team_frame_statuses=dict(team_frame_statuses),
         world_positions={
             ego: record_in_world(ego, t, own, truth)

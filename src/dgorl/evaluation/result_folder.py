@@ -14,10 +14,12 @@ from dgorl.measurements import WORLD
 RESULTS = "results"
 """The name under which ``run``, ``demo`` and ``fleet`` record their files in the manifest of a folder."""
 REPORT = "report.html"
+TRACE_FILES = ("innovations.csv", "weights.csv")
 
 _TABLE_HEADERS = {
     "formation.csv": output.FORMATION_HEADER,
     "calibration.csv": output.CALIBRATION_HEADER,
+    "events.csv": output.EVENTS_HEADER,
     "links.csv": output.LINKS_HEADER,
     "team_frame.csv": output.TEAM_FRAME_HEADER,
 }

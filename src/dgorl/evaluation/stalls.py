@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
+from dgorl.evaluation.overturned import Overturned, is_overturned
 from dgorl.evaluation.records import PairRecord
 from dgorl.io.dates import date_suffix
 
@@ -20,8 +21,8 @@ MOST_NAMED = 5
 ADVICE = "the estimate ignores that motion; look for walls, thresholds and slippery floors at those places"
 
 
-def find_stalls(records: Iterable[PairRecord]) -> dict[str, list[list[float]]]:
-    """Return the spans in which the estimates have reported each robot as stalled."""
+def find_stalls(records: Iterable[PairRecord], overturned: Overturned | None = None) -> dict[str, list[list[float]]]:
+    """Return the spans in which the estimates have reported each robot as stalled, except in ``overturned`` merges."""
     found: dict[str, list[Sequence[float]]] = {}
     for record in records:
         for robot, flags in zip(
@@ -29,6 +30,8 @@ def find_stalls(records: Iterable[PairRecord]) -> dict[str, list[list[float]]]:
         ):
             rows = np.flatnonzero(np.diff(flags, prepend=False, append=False)).reshape(-1, 2)
             found.setdefault(robot, []).extend(record.t[np.minimum(rows, len(record.t) - 1)].tolist())
+    for robot, spans in found.items():
+        spans[:] = [span for span in spans if not is_overturned(overturned or {}, robot, span[0])]
     return list_stalls(found)
 
 

@@ -7,6 +7,7 @@ from itertools import groupby
 from math import inf
 
 from dgorl.estimate import ReasonCode, Status
+from dgorl.evaluation.overturned import Overturned, is_overturned
 from dgorl.evaluation.records import PairRecord
 from dgorl.io.dates import date_suffix
 
@@ -15,11 +16,13 @@ ADVICE = "check whether it was stuck, slipped or was moved, and whether obstacle
 BEACON_ADVICE = "check whether the beacon was moved, and whether obstacles blocked all of its links"
 
 
-def find_suspicions(records: Iterable[PairRecord], *, with_cleared: bool = True) -> dict[str, float]:
+def find_suspicions(
+    records: Iterable[PairRecord], overturned: Overturned | None = None, *, with_cleared: bool = True
+) -> dict[str, float]:
     """Return the time in seconds at which each robot was first suspected or excluded.
 
     A suspicion is cleared if the robot is used again without having been excluded or relocalized. Its odometry was
-    then right, as when obstacles have blocked its links for a moment.
+    then right, as when obstacles have blocked its links for a moment. One in an ``overturned`` merge does not count.
     """
     found: dict[str, float] = {}
     for record in records:
@@ -27,7 +30,9 @@ def find_suspicions(records: Iterable[PairRecord], *, with_cleared: bool = True)
             rows = [row for row, _ in group]
             # The code does not say whether the ego or the peer is at fault.
             blamed = [float(record.t[row]) for row in rows if is_fault and f": {record.peer} " in record.reason[row]]
-            if blamed and (with_cleared or not _is_cleared(record, rows[0], rows[-1] + 1)):
+            if not blamed or is_overturned(overturned or {}, record.peer, blamed[0]):
+                continue
+            if with_cleared or not _is_cleared(record, rows[0], rows[-1] + 1):
                 found[record.peer] = min(found.get(record.peer, inf), blamed[0])
     return dict(sorted(found.items()))
 

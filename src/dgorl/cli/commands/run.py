@@ -20,7 +20,7 @@ from dgorl.cli.parsing import FromTime, LogArgument, Names, OutFolder, UntilTime
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
-from dgorl.comparison.baselines.estimators import NAMES
+from dgorl.comparison.baselines.estimators import NAMES, OURS
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
 from dgorl.logs.time_span import find_span
@@ -54,6 +54,8 @@ class Options(EstimationOptions):
     the frame of surveyed beacons."""
     smooth: bool = False
     """Estimate every pose from the whole log, including later measurements. Also write trajectories in one frame."""
+    trace: bool = False
+    """Also write each measurement's innovation and the weights of the hypotheses. The report plots the innovations."""
     since: FromTime = None
     """Write only the estimates from this time on: the log's seconds, 14:32, or 2026-03-05T14:32:10+01:00."""
     until: UntilTime = None
@@ -71,6 +73,8 @@ def main(options: Options) -> None:
         raise ConfigurationError("command line: --distribution works only with --estimator dgorl and --solver native")
     if options.smooth and method.estimator != "dgorl":
         raise ConfigurationError("command line: --smooth works only with --estimator dgorl")
+    if options.trace and method.estimator not in OURS:
+        raise ConfigurationError("command line: a baseline has no trace; leave out --trace or --estimator")
     if options.smooth and (options.since is not None or options.until is not None):
         remedy = "cut the log with `dgorl convert --from TIME --until TIME`, and smooth the result"
         raise ConfigurationError(f"command line: --smooth uses the whole log; {remedy}")
@@ -94,6 +98,7 @@ def main(options: Options) -> None:
         span=find_span(log, options.since, options.until),
         site_map=site_map,
         reading_options=_list_reading_options(options),
+        with_trace=options.trace,
     )
     run_session(session, as_json=options.json)
 

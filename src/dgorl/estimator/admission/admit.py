@@ -7,15 +7,16 @@ their source has ignored. Refusals are logged at the level ``DEBUG``.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Collection, Sequence, Set
 from dataclasses import dataclass, replace
-from enum import Enum
+from enum import Enum, auto
 from itertools import combinations
 
 import numpy as np
 
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.handover import find_continued, hand_over, spread_by_calibration
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.expansion.agreement import has_other_position
 from dgorl.estimator.graph.component import CoarsePose, Component
 from dgorl.estimator.graph.marginalization import prior_from_covariance
@@ -39,6 +40,14 @@ class Origin(Enum):
     OPERATOR = "an operator"
     RESTART = "a restart"
     SAVED_STATE = "the saved state"
+
+
+class Admission(Enum):
+    """How proposed poses enter a track."""
+
+    ADMITTED = auto()
+    FUSED = auto()
+    """They agree with the track, and only correct it."""
 
 
 class Refusal(Enum):
@@ -80,6 +89,7 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
         if proposal.origin is not Origin.SEARCH:
             track = _start(view, proposal).with_sources(proposal.sources)
             by_operator = proposal.origin is Origin.OPERATOR
+            _report_admission(proposal)
             return track.with_pose_origins(
                 proposal.with_own_fix, by_operator=by_operator, are_awaited=proposal.is_awaited
             )
@@ -87,8 +97,22 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)
     if _has_strayed(track, component, new):
-        return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED)
+        return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED, sigma_m=_largest_sigma(component))
+    _report_admission(proposal)
     return track
+
+
+def _report_admission(proposal: Proposal) -> None:
+    component = proposal.component
+    report(
+        EventKind.ADMISSION, component.members, proposal.origin, Admission.ADMITTED, sigma_m=_largest_sigma(component)
+    )
+
+
+def _largest_sigma(component: Component) -> float:
+    """Return the largest σ of any coordinate of the proposed positions, in meters."""
+    variances = np.zeros(3) if component.covariance is None else component.covariance.diagonal()
+    return float(np.sqrt(variances.reshape(-1, 3)[:, :2].max(initial=0.0)))
 
 
 def readmit_restarted(view: MeasurementView, track: Track, now: float) -> Track | None:
@@ -104,8 +128,9 @@ def readmit_restarted(view: MeasurementView, track: Track, now: float) -> Track 
     return track.without(driven)
 
 
-def refuse(origin: Origin, keys: Iterable[SegmentKey], stamp: float, refusal: Refusal) -> Refusal:
-    """Log why the poses of some segments are refused at ``stamp`` seconds, and return that reason."""
+def refuse(origin: Origin, keys: Collection[SegmentKey], stamp: float, refusal: Refusal, **numbers: float) -> Refusal:
+    """Report why the poses of some segments are refused at ``stamp`` seconds, and return that reason."""
+    report(EventKind.ADMISSION, keys, origin, refusal, **numbers)
     names = ", ".join(sorted(key.robot for key in keys))
     _LOG.debug("At %.1f s, the poses of %s from %s are refused: %s.", stamp, names, origin.value, refusal.value)
     return refusal

@@ -53,6 +53,7 @@ from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.reunion import place_by_ties, select_ties
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.expansion.vetoes import Veto, report_veto
 from dgorl.estimator.formation.relative_motion import find_connectivity
 from dgorl.estimator.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.graph.marginalization import marginalize, split_poses
@@ -209,13 +210,16 @@ def build_hypothesis_set(
     ]
     window = graph.window_at(optima.values[0])
     motion, groups = explain_ambiguity(step, graph, optima.poses[0]), find_connectivity(graph.window, optima.poses[0])
-    pairs = [] if needs_path_loss(step, graph) else _find_agreed_pairs(step, graph, optima)
+    pairs = _find_agreed_pairs(step, graph, optima)
     agreed = {pair: 1 + _count_confirmations(before, hypotheses[0].component, pair) for pair in pairs}
     if motion not in (ReasonCode.NO_MOTION, ReasonCode.NOISY_ODOMETRY) and (groups.observed != groups.connected).any():
         motion = ReasonCode.NO_RELATIVE_MOTION
     unfit = frozenset[SegmentKey]()
     if step.view.is_path_loss_known:
         unfit = find_faults(window, optima.poses[0], step.now, graph.bodies)
+    changed = (pair for pair, count in agreed.items() if count == 1 and before and pair in before.agreed)
+    report_veto(Veto.POSE_CHANGED, (key for pair in changed for key in pair))
+    report_veto(Veto.UNFIT, unfit)
     first_checkpoint = step.index if before is None else before.first_checkpoint
     return HypothesisSet(
         base, graph.bodies, tuple(hypotheses), agreed, motion, unfit, first_checkpoint, is_compact=is_compact(optima)
@@ -236,25 +240,34 @@ def _count_confirmations(before: HypothesisSet | None, best: Component, pair: tu
 
 def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> list[tuple[SegmentKey, SegmentKey]]:
     """Return the pairs of robots whose new relative pose is observable, and equal in all likely optima."""
+    if needs_path_loss(step, graph):
+        report_veto(Veto.UNKNOWN_PATH_LOSS, graph.keys)
+        return []
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.
     is_moving = [graph.window.has_moved(key) for key in keys]
-    agreed = [
-        (a, b)
-        for a, b in combinations(range(len(keys)), 2)
-        if body[a] != body[b]
-        and not may_be_flipped(int(body[a]), int(body[b]))
-        and (
-            len(probability) == 1
-            or agreement(optima, probability, *((b, a) if is_moving[b] > is_moving[a] else (a, b)))
-            >= SEARCH.acceptance_probability
-        )
-    ]
+    pairs = [(a, b) for a, b in combinations(range(len(keys)), 2) if body[a] != body[b]]
+    unflipped = [(a, b) for a, b in pairs if not may_be_flipped(int(body[a]), int(body[b]))]
+    views = {(a, b): (b, a) if is_moving[b] > is_moving[a] else (a, b) for a, b in unflipped}
+    shares = {pair: agreement(optima, probability, *view) for pair, view in views.items() if len(probability) > 1}
+    agreed = [pair for pair in unflipped if shares.get(pair, 1.0) >= SEARCH.acceptance_probability]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
+    matchable = agreed
     if world is not None and step.view.given.site_map is not None:
-        agreed = _select_matchable(optima, body, world, agreed)
-    return [(keys[a], keys[b]) for a, b in select_rigid_pairs(optima, body, world, agreed)]
+        matchable = _select_matchable(optima, body, world, agreed)
+    rigid = select_rigid_pairs(optima, body, world, matchable)
+
+    def find_lost(before: Sequence[tuple[int, int]], after: Sequence[tuple[int, int]]) -> list[SegmentKey]:
+        return [keys[k] for pair in set(before).difference(after) for k in pair]
+
+    sigmas = np.sqrt(optima.covariance[0].diagonal().reshape(-1, 3).max(axis=0, initial=0.0))
+    least_share = min(shares.values(), default=1.0)
+    report_veto(Veto.BEACON_MAY_FLIP, find_lost(pairs, unflipped), hypotheses=len(probability))
+    report_veto(Veto.AMBIGUOUS, find_lost(unflipped, agreed), probability=least_share, hypotheses=len(probability))
+    report_veto(Veto.UNKNOWN_AISLE, find_lost(agreed, matchable), sigma_m=sigmas[:2].max())
+    report_veto(Veto.MAY_ROTATE, find_lost(matchable, rigid), sigma_m=sigmas[:2].max(), sigma_rad=sigmas[2])
+    return [(keys[a], keys[b]) for a, b in rigid]
 
 
 def _select_matchable(

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from enum import Enum, auto
+from functools import partial
 from math import floor
 from typing import NamedTuple
 
@@ -18,6 +20,7 @@ from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.configuration import StatusLimits
+from dgorl.estimator.events import EventKind, collect_events, report
 from dgorl.estimator.expansion.beam import build_hypothesis_set
 from dgorl.estimator.expansion.coarse_graph import coarsen
 from dgorl.estimator.expansion.guesses.candidate_graphs import near_best, search_from_scratch, side_by_side
@@ -36,6 +39,16 @@ from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import SegmentKey, odometry
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
+
+
+class Ruling(Enum):
+    """How a challenge ends. Only the last two replace the tracked solution."""
+
+    SAME_POSES = auto()
+    SMALL_GAIN = auto()
+    NOTHING_FITS = auto()
+    BETTER_SOLUTION = auto()
+    LASTING_MISMATCH = auto()
 
 
 class Contradiction(NamedTuple):
@@ -89,11 +102,16 @@ def challenge(
     price = SEARCH.contradiction_nats * (min(len(displaced), len(keys) - 1) if component.has_world else 1)
     if displaced:
         price += SEARCH.blocked_nats_per_s * max(_count_blocked(graph, held) - _count_blocked(graph, optima), 0)
+    rule = partial(report, EventKind.CHALLENGE, keys, gain_nats=gain, needed_nats=price, displaced=len(displaced))
     if not is_given_up and (not displaced or gain < price):
+        rule(Ruling.SMALL_GAIN if displaced else Ruling.SAME_POSES)
         return None
-    hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None)
+    with collect_events(step.now):  # These hypotheses propose no merge, so their vetoes mean nothing.
+        hypothesis_set = build_hypothesis_set(step, graph, optima, union, base, None)
     if hypothesis_set.unfit and not is_given_up:  # No solution explains the data, so a robot is faulty.
+        rule(Ruling.NOTHING_FITS)
         return None
+    rule(Ruling.LASTING_MISMATCH if is_given_up else Ruling.BETTER_SOLUTION)
     same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist() if {a, b}.isdisjoint(displaced)}
     agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)
     return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in displaced))

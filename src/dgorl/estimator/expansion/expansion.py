@@ -37,6 +37,7 @@ from dgorl.estimator.expansion.beam import expand
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.merge import Agreement, merge_accepted
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.expansion.vetoes import Veto, report_veto
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.contacts import contacts, linked_sets, recent_contacts
 from dgorl.estimator.graph.component import Component, Step
@@ -100,9 +101,11 @@ def expand_linked(
                 step, each.before, each.components, each.first, part=each.needed > SEARCH.confirmations
             )
         except Undetermined:  # The graph leaves a pose undetermined, so this set gives no result.
+            report_veto(Veto.UNDETERMINED, (key for component in each.components for key in component.segments))
             continue
         hypothesis_set = replace(hypothesis_set, needed=each.needed)
         pairs = [pair for pair in hypothesis_set.accepted_pairs if not held & set(pair)]
+        report_veto(Veto.HELD, (key for pair in hypothesis_set.accepted_pairs for key in pair if key in held))
         found.append(Agreement(hypothesis_set, pairs))
     # Pairs accepted in different sets may merge several components at once.
     groups = connected_sets((members[a], members[b]) for agreement in found for a, b in agreement.pairs)
@@ -113,6 +116,7 @@ def expand_linked(
         try:
             component, view = merge_accepted(replace(step, view=view), mine, [components[k] for k in sorted(group)])
         except Undetermined:
+            report_veto(Veto.UNDETERMINED, (key for k in group for key in components[k].segments))
             continue
         merged.append(component)
         done |= group

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from math import hypot
 
 import numpy as np
@@ -68,8 +69,11 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     """Return the track that merges the component of ``keys`` with the world, if their fixes are enough."""
     component = with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
-    if found is None or found.sigma > FIXES.position_sigma_m:
+    if found is None:
         return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
+    refuse_as_uncertain = partial(refuse, Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
+    if found.sigma > FIXES.position_sigma_m:
+        return refuse_as_uncertain(sigma_m=found.sigma, limit_m=FIXES.position_sigma_m)
     if world is None:
         return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
     known = with_covariance(step, world)
@@ -78,10 +82,11 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
     # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
     limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else FIXES.position_sigma_m
-    if hypot(found.sigma, min(near or sigmas.values())) <= limit:
+    relative_sigma = hypot(found.sigma, min(near or sigmas.values()))
+    if relative_sigma <= limit:
         return admit(step.view, _propose(step, component, found, known, [own, world]))
     if min(sigmas.values()) <= 2 * found.sigma:
-        return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
+        return refuse_as_uncertain(sigma_m=relative_sigma, limit_m=limit)
     # The other track's world has drifted.
     return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
 

@@ -8,7 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import readmit_restarted
+from dgorl.estimator.admission.admit import Admission, Origin, readmit_restarted
+from dgorl.estimator.events import Event, EventKind, report
 from dgorl.estimator.fixes.alignment import link_to_world
 from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.fixes.relocation import agrees_with, find_correction, find_operator_pose, relocate
@@ -38,6 +39,8 @@ class FixOutcome:
     world: WorldFrame = field(default_factory=WorldFrame)
     jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
     """How often each robot has got a new world pose since the checkpoint, and the jumps within the ended tracks."""
+    events: tuple[Event, ...] = ()
+    """The decisions of that second alone."""
 
 
 @dataclass
@@ -77,6 +80,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     tracks, fused = _fuse_agreeing(second, before.tracks, poses)
     found = WorldPoses(tracks, before.coasting)
     effective = set(fused)
+    report(EventKind.ADMISSION, fused, Origin.OPERATOR, Admission.FUSED)
     for key in (key for key in with_fixes if key not in fused):
         with suppress(Undetermined):
             if fix := poses.get(key) or find_correction(step, found.tracks, key, sources, second.follow):

@@ -12,6 +12,7 @@ from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.runtime.deferred import cached
@@ -97,6 +98,7 @@ TRANSITIONS: Mapping[tuple[State, Evidence], State] = {
     (state, evidence): following for states, evidence, following in _ROWS for state in states
 }
 """The state that follows from a state and a piece of evidence. Any other evidence changes nothing."""
+_CAUSES = {(state, following): evidence for (state, evidence), following in TRANSITIONS.items()}
 
 
 class Record(NamedTuple):
@@ -155,10 +157,20 @@ class Robots:
 
     def after(self, evidence: Evidence, keys: Iterable[SegmentKey], since: float | None = None) -> Robots:
         """Return the records after the same evidence about several segments."""
-        return self.updated({key: self[key].after(evidence, since) for key in keys})
+        return self.updated({key: self[key].after(evidence, since) for key in keys}, evidence)
 
-    def updated(self, records: Mapping[SegmentKey, Record]) -> Robots:
-        """Return the records with some of them replaced."""
+    def updated(self, records: Mapping[SegmentKey, Record], evidence: Evidence | None = None) -> Robots:
+        """Return the records with some of them replaced, and report the transitions.
+
+        The ``evidence`` is needed only if the table has several for a transition.
+        """
+        changed: dict[tuple[Evidence, State], list[SegmentKey]] = {}
+        for key, record in sorted(records.items()):
+            if record.state is not self[key].state:
+                cause = evidence or _CAUSES[self[key].state, record.state]
+                changed.setdefault((cause, record.state), []).append(key)
+        for (cause, state), keys in changed.items():
+            report(EventKind.TRANSITION, keys, cause, state)
         return Robots({**self.records, **records})
 
     def among(self, keys: Collection[SegmentKey]) -> Robots:

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
+from dgorl.estimator.events import EventKind, report
+
 
 class SourceState(Enum):
     """How far the fixes of a robot are trusted."""
@@ -72,6 +74,8 @@ class Sources:
         records = dict(self.records)
         for robot in robots:
             state = TRANSITIONS.get((self.state_of(robot), evidence))
+            if state is not None:
+                report(EventKind.SOURCE, [robot], evidence, state)
             if state is SourceState.TRUSTED:
                 records.pop(robot, None)
             elif state is not None:

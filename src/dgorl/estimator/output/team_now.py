@@ -19,6 +19,7 @@ from dgorl.estimate import (
     TeamCalibration,
     TeamFormation,
 )
+from dgorl.estimator.events import Event
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
 from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
@@ -88,6 +89,8 @@ class TeamNow(Deferring):
     """The tracker's verdicts on the sources of fixes."""
     world_replaced_at: float = -inf
     """When any world pose was last given up or replaced, in seconds."""
+    events: tuple[Event, ...] = ()
+    """The recent decisions up to the underlying checkpoint."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

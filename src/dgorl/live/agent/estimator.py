@@ -25,6 +25,7 @@ from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.saved.state import SavedState
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
 from dgorl.live.agent.continuity import Continuity
+from dgorl.live.agent.decision_log import DecisionLog
 from dgorl.live.agent.feed import Feed, Pacing
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
@@ -90,6 +91,7 @@ class Estimator:
         computing: Computing,
     ) -> None:
         self._computing = computing
+        self._decisions = DecisionLog()
         self._continuity = continuity
         self._team_stamp = 0.0
         """The time of the latest estimate, in seconds of team time."""
@@ -247,6 +249,7 @@ class Estimator:
                 stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
                 stamp, own_stamp = self._continuity.timestamps.choose_on_own_clock(stamp, self._team_stamp, now)
                 team = self._team.update(stamp)
+                self._decisions.write(team.events)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
                 maneuvers = maneuvers_of(estimate)  # Planning happens here, and can take long.

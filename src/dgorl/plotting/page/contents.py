@@ -16,6 +16,7 @@ from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormatio
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
+from dgorl.evaluation.overturned import describe_overturned
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
@@ -24,6 +25,7 @@ from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.frames import has_world_estimate, team_view
+from dgorl.plotting.page.decisions import encode_events, encode_innovations
 from dgorl.plotting.page.site_map import SiteMap, draw_site_map
 from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
 from dgorl.plotting.sensors import panel_labels, parameter_series
@@ -61,7 +63,7 @@ def contents(
     is shown on a common time axis. Control characters in all text are escaped.
     ``used_map`` is the estimator's map, which is drawn unless ``site_map`` gives another picture.
     """
-    summary = {**summary, "stalls": find_stalls(records.between_robots())}
+    summary = {**summary, "stalls": find_stalls(records.between_robots(), summary.get("overturned"))}
     in_graph = {robot for formation in records.formations for robot in formation.robots if robot != WORLD}
     pairs = {ego: records.of(ego) for ego in records.egos}
     robots = sorted({*pairs, *(peer for peers in pairs.values() for peer in peers), *records.truth, *in_graph})
@@ -91,6 +93,8 @@ def contents(
         "stride": stride,
         "zones": encode_zones(t),
         "incidents": sanitize(encode_incidents(summary, start, float(t[-1]))),
+        "events": sanitize(encode_events(records.events, start)),
+        "innovations": sanitize(encode_innovations(records.trace.innovations if records.trace else (), start)),
         "warnings": sanitize(warnings),
         "reported": {ego: "".join("01"[row >= 0] for row in own.tolist()) for ego, own in rows.items()},
         "t": column(t - start),
@@ -141,6 +145,7 @@ def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
     """Return the sentences for the top of the page."""
     beacons = summary.get("configuration", {}).get("beacons", ())
     found = [
+        *describe_overturned(summary.get("overturned", {})),
         *describe_stalls(summary.get("stalls", {})),
         *describe_suspicions(summary.get("faulty", {}), beacons),
         *describe_late_ranges(summary.get("calibration", ())),

@@ -67,6 +67,10 @@ class Report {
     if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.linkHistory(ego).size + this.tagLinkHistory(ego).size), 1));
     this.drawLinks();
     await nextPaint();
+    if (this.data.events.length) this.eventChart = new EventChart(charts, this.data.events);
+    if (this.data.innovations.length) this.innovationChart = new InnovationChart(charts, this.data.innovations);
+    this.drawDecisions();
+    await nextPaint();
     this.positionChart = new ErrorChart(charts, $("position"), "error [m]", false);
     this.drawErrors();
     await nextPaint();
@@ -113,6 +117,8 @@ class Report {
     $("configuration").textContent = `# ${Object.entries(versions ?? {}).map((pair) => pair.join(" ")).join(", ")}\n# ${summary.log ?? ""}${yaml(configuration ?? {})}`;
     $("contacts-note").title = GRAPH_TERMS.rank;
     $("contacts-section").hidden = !checkpoints.length;
+    $("events-section").hidden = !this.data.events.length;
+    $("innovations-section").hidden = !this.data.innovations.length;
     $("links-section").hidden = !this.linkStates.length;
     $("calibration-section").hidden = !this.parameters.length;
     $("obstacle-note").textContent = this.data.obstacle_note;
@@ -185,6 +191,7 @@ class Report {
   seek(index, { updateUrl = true } = {}) {
     this.index = Math.min(Math.max(index, 0), this.data.t.length - 1);
     this.drawInstant();
+    this.eventChart?.listUntil(this.data.t[this.index]);
     if (updateUrl) this.writeUrl();
   }
 
@@ -238,6 +245,7 @@ class Report {
     this.drawWorldPoses();
     this.drawStatuses();
     this.drawLinks();
+    this.drawDecisions();
     this.drawErrors();
     this.drawTiming();
     this.drawGraphSize();
@@ -267,6 +275,12 @@ class Report {
       rows.get(label).bars.push({ left, right, color });
     }
     return [...rows.values()];
+  }
+
+  drawDecisions() {
+    this.eventChart?.draw([this.ego, this.peer]);
+    this.eventChart?.listUntil(this.data.t[this.index]);
+    this.innovationChart?.draw([this.ego, this.peer]);
   }
 
   drawWorldPoses() {

@@ -1,0 +1,32 @@
+"""Writes the estimator's important decisions to an agent's log."""
+
+from __future__ import annotations
+
+import logging
+
+from dgorl.estimator.admission.admit import Admission
+from dgorl.estimator.events import Event, EventKind, NewEvents
+from dgorl.estimator.life_cycle.robots import Evidence
+
+log = logging.getLogger("dgorl.agent")
+
+
+class DecisionLog:
+    """Logs each event that gives or takes poses once, however often late data repeats its checkpoint."""
+
+    def __init__(self) -> None:
+        self._new = NewEvents()
+
+    def write(self, recent: tuple[Event, ...]) -> None:
+        """Log the new ones among the recent events of a checkpoint."""
+        for event in filter(_is_important, self._new.among(recent)):
+            words = dict(zip(("decision", "cause", "result"), event.words, strict=True))
+            numbers = {name: round(value, 3) for name, value in event.numbers}
+            fields = {"stamp": event.stamp, "robots": " ".join(event.robots), **words, **numbers}
+            log.info("the estimator has made a decision", extra={"fields": fields})
+
+
+def _is_important(event: Event) -> bool:
+    if event.kind is EventKind.REMOVAL:
+        return event.cause is not Evidence.IGNORED  # Neighborhoods change all the time.
+    return isinstance(event.result, Admission) or event.kind in (EventKind.PARTING, EventKind.WORLD)

@@ -1,0 +1,45 @@
+"""The estimator's events and its trace, as the report draws them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import ceil
+from typing import Any
+
+from dgorl.estimator.events import Event, EventKind
+from dgorl.estimator.trace import Innovation
+
+MAX_EVENTS = 5_000
+MAX_INNOVATIONS = 100_000
+"""A report stays small with these limits. The tables have all rows."""
+
+
+def encode_events(events: Sequence[Event], start: float) -> list[dict[str, Any]]:
+    """Return the events with their times since ``start`` seconds. If there are too many, the vetoes go first."""
+    if len(events) > MAX_EVENTS:
+        events = [each for each in events if each.kind is not EventKind.VETO][:MAX_EVENTS]
+    return [
+        {
+            "t": round(each.stamp - start, 3),
+            "robots": list(each.robots),
+            "words": list(each.words),
+            "numbers": ", ".join(f"{name} = {value:.4g}" for name, value in each.numbers),
+        }
+        for each in events
+    ]
+
+
+def encode_innovations(rows: Sequence[Innovation], start: float) -> list[dict[str, Any]]:
+    """Return the rows (time since ``start`` seconds, innovation, σ, state) of each pair and kind of measurement."""
+    links: dict[tuple[str, str, str], list[Innovation]] = {}
+    for row in rows:
+        links.setdefault((min(row.robot, row.peer), max(row.robot, row.peer), row.kind), []).append(row)
+    stride = ceil(len(rows) / MAX_INNOVATIONS)
+    return [
+        {"robots": [a, b], "kind": kind, "rows": [_encode_row(row, start) for row in own[::stride]]}
+        for (a, b, kind), own in sorted(links.items())
+    ]
+
+
+def _encode_row(row: Innovation, start: float) -> list[float | str]:
+    return [round(row.t - start, 2), round(row.innovation, 3), round(row.sigma, 3), row.state]

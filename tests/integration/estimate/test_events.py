@@ -1,0 +1,114 @@
+"""The estimator reports its decisions, and a trace shows the innovations behind them."""
+
+import logging
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from dgorl import Fix, Range, localize
+from dgorl.estimator.admission.admit import Admission, Origin, Refusal
+from dgorl.estimator.events import Event, EventKind
+from dgorl.estimator.expansion.challenge import Ruling
+from dgorl.estimator.expansion.vetoes import Veto
+from dgorl.estimator.life_cycle.robots import Evidence, State
+from dgorl.estimator.life_cycle.sources import SourceEvidence, SourceState
+from dgorl.estimator.trace import Trace, collect_trace
+from dgorl.estimator.world_frame import Scope, WorldEvidence
+from dgorl.evaluation.output import events_lines
+from dgorl.evaluation.overturned import describe_overturned, find_overturned
+from dgorl.evaluation.records import collect
+from dgorl.evaluation.stalls import find_stalls
+from dgorl.evaluation.suspicions import find_suspicions
+from dgorl.live.agent.decision_log import DecisionLog
+from tests.docs.pages import ROOT
+from tests.support.errands import circles, errand_log
+from tests.support.fixes import adding, circling
+
+
+def run(log, initial="known", period=2.5):
+    return collect(localize(log, {"period": period}, initial=initial, egos=["r1"]), log.truth)
+
+
+def transition(stamp, cause, state):
+    return Event(stamp, EventKind.TRANSITION, ("r2", "r3"), cause, state)
+
+
+def test_a_team_is_vetoed_merged_and_challenged():
+    events = run(circling(40), "unknown").events
+    assert list(dict.fromkeys(each.words[0] for each in events)) == ["veto", "admission", "transition", "challenge"]
+    challenge = next(each for each in events if each.kind is EventKind.CHALLENGE)
+    assert challenge.cause is Ruling.SAME_POSES
+    assert dict(challenge.numbers)["gain_nats"] < dict(challenge.numbers)["needed_nats"]
+
+
+def test_the_events_between_checkpoints_do_not_depend_on_the_updates():
+    log = circling(24)
+    right = Fix("r2", 6.0, *log.truth["r2"][log.truth["r2"][:, 0] == 6.0][0, 1:].tolist(), by_operator=True)
+    posed = adding(log, [right, Fix("r1", 11.5, 30.0, 0.0, 0.0, by_operator=True)])
+    events = run(posed, period=0.5).events
+    assert events == run(posed, period=12.0).events
+    assert [(each.stamp, *each.words) for each in events if each.stamp > 5.0][:3] == [
+        (6.0, "admission", "operator", "fused"),
+        (12.0, "world", "pose_moves_component", "component"),
+        (12.0, "admission", "operator", "admitted"),
+    ]
+
+
+def test_a_kidnapped_robot_is_suspected_and_removed_and_an_overturned_merge_would_excuse_it():
+    records = run(errand_log([[circles(k, 30)] for k in range(3)], moved={"r3": (10.0, (-6.0, 5.0, 1.0))}))
+    own = [each.words for each in records.events if each.robots == ("r3",)]
+    assert own[0] == ("transition", "fault", "suspected")
+    assert own[1][0] == "removal"
+    assert list(find_suspicions(records.between_robots(), find_overturned(records.events))) == ["r3"]
+    assert not find_suspicions(records.between_robots(), {"r3": [[5.0, 30.0]]})
+
+
+def test_only_a_merge_that_was_never_proven_is_overturned():
+    merged = transition(5.0, Evidence.ADMITTED, State.ON_TRIAL)
+    contradicted = transition(50.0, Evidence.CONTRADICTED, State.SEARCHED)
+    assert not find_overturned([merged, transition(40.0, Evidence.PASSED, State.PROVEN), contradicted])
+    ((what, _),) = describe_overturned(find_overturned([merged, contradicted]))
+    assert what == "the merge of r2, r3 at t = 5.0 s was overturned at t = 50.0 s"
+
+
+def test_a_stall_in_an_overturned_merge_is_withdrawn():
+    pair = run(circling(24)).pairs["r1", "r2"]
+    stalled = replace(pair, stalled=np.outer(np.isin(pair.t, (5.0, 15.0)), [True, False]))
+    assert find_stalls([stalled], {"r2": [[0.0, 10.0]]}) == {"r2": [[15.0, 17.5]]}
+
+
+def test_a_trace_shows_a_blockage_and_changes_no_estimate():
+    def block(m):
+        is_blocked = isinstance(m, Range) and {m.robot, m.peer} == {"r1", "r2"} and 12.0 <= m.stamp < 16.0
+        return replace(m, range=m.range + 1.0) if is_blocked else m
+
+    log = replace(circling(24), measurements=tuple(map(block, circling(24).measurements)))
+    trace = Trace()
+    with collect_trace(trace):
+        traced = run(log)
+    np.testing.assert_array_equal(traced.pairs["r1", "r2"].pose, run(log).pairs["r1", "r2"].pose)
+    rows = {row.t: row for row in trace.innovations if (row.robot, row.peer) == ("r1", "r2")}
+    assert [rows[t].innovation for t in (11.0, 12.0, 14.0, 16.0)] == pytest.approx([0, 1, 0, -1], abs=0.1)
+    assert [rows[t].state for t in (11.0, 14.0, 18.0)] == ["clear", "blocked", "clear"]
+    assert sum(row.weight for row in trace.weights if row.t == 15.0) == pytest.approx(1.0)
+
+
+def test_an_agent_logs_an_important_decision_once(caplog):
+    merged = Event(5.0, EventKind.ADMISSION, ("r1", "r2"), Origin.SEARCH, Admission.ADMITTED, (("sigma_m", 0.2),))
+    log = DecisionLog()
+    with caplog.at_level(logging.INFO, "dgorl.agent"):
+        log.write((merged, replace(merged, result=Refusal.STRAYED)))
+        log.write((replace(merged, numbers=(("sigma_m", 0.3),)), transition(10.0, Evidence.PASSED, State.PROVEN)))
+    assert [(each.fields["robots"], each.fields["sigma_m"]) for each in caplog.records] == [("r1 r2", 0.2)]
+
+
+def test_names_stay_text_in_the_table():
+    event = Event(5.0, EventKind.VETO, ("=a,b", "c"), Veto.AMBIGUOUS, None, (("probability", 0.5),))
+    assert list(events_lines([event]))[1] == '5.0,"\'=a,b c",veto,ambiguous,,probability=0.5'
+
+
+def test_the_manual_explains_every_cause_and_result():
+    page = (ROOT / "docs/reference/events.md").read_text("utf-8")
+    enums = Admission, Origin, Refusal, Ruling, Veto, Evidence, State, SourceEvidence, SourceState, Scope, WorldEvidence
+    assert not [each for enum in enums for each in enum if f"`{each.name.lower()}`" not in page]
