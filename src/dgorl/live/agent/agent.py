@@ -18,12 +18,13 @@ from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState, TeamFrameStatus
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
+from dgorl.live.agent.downtime import Downtime
 from dgorl.live.agent.estimator import Computing, Estimator, Failure, Override
 from dgorl.live.agent.late_clock import find_parked_since
 from dgorl.live.agent.overload import Backlog, OverloadCheck
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
-from dgorl.live.agent.sensor_lines import Carried, InvalidValue, read_line
+from dgorl.live.agent.sensor_lines import Carried, FirstPose, InvalidValue, read_line
 from dgorl.live.agent.upgrades import UpgradeCheck
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
@@ -40,6 +41,7 @@ from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
 from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.bundles.last_motion import LastMotion
 from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
+from dgorl.protocol.journal.file import OdometryMark
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.sensing.corrections import describe_unknown_names
@@ -92,6 +94,8 @@ class Agent:
         self.warnings.extend((what, {}) for what in describe_unknown_names(team.configuration, team.robots))
         self._unknown_keys: set[str] = set()
         self._odometry_end = -inf
+        self._odometry_shift = 0.0
+        """The seconds that the setting ``corrections`` adds to the timestamps of the odometry."""
         self._starts_until = now + STARTUP_S
         """Late odometry is no fault before this time, unless it has already been punctual."""
         self._signer, self._wire_bytes = signer, wire_bytes
@@ -142,6 +146,7 @@ class Agent:
         self._update_stamp: float | None = None
         segment = self._restore(now)
         self._sensors = OwnSensors(self.robot, team.configuration, journal)
+        self._downtime = Downtime(self.robot, team.configuration, journal.odometry_mark)
         self._bundler = Bundler(
             team.team,
             *key,
@@ -171,11 +176,12 @@ class Agent:
             )
             for each in measured if isinstance(measured, tuple) else (measured,):
                 if isinstance(each, FramePose):
-                    self._announcer.state(each)
+                    self._take_pose(each)
                 elif isinstance(each, HeldFix):
                     self._hold(each.fix)
                 elif isinstance(each, Carried):
                     self._sensors.pick_up(each.stamp)
+                    self._forget_odometry_poses(each.stamp)
                 elif isinstance(each, Moved) or self._screen.accept(each):
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
@@ -225,15 +231,52 @@ class Agent:
 
     def take(self, measured: Measurement | Moved) -> None:
         """Accept one of the robot's own measurements. Raises MeasurementError for another robot's measurement."""
+        if isinstance(measured, OdometryRow) and measured.robot == self.robot:
+            for each in self._downtime.add_odometry(measured):
+                self._accept(each)
+        else:
+            self._accept(measured)
+
+    def _take_pose(self, pose: FramePose) -> None:
+        """Accept the robot's pose in its odometry frame."""
+        if isinstance(pose, FirstPose):
+            pose = FramePose(pose.robot, pose.stamp, pose.x, pose.y, pose.theta)
+            if not self._sensors.is_carried:
+                self._downtime.note_restart()
+        self._announcer.state(pose)
+        for each in self._downtime.add_pose(pose):
+            self._accept(each)
+
+    def _forget_odometry_poses(self, stamp: float) -> None:
+        self._downtime.note_kidnapping(stamp)
+        self._store_odometry_mark(None)
+
+    def _mark_odometry(self, committed: Iterable[Sealed]) -> None:
+        """Store the pose at which the odometry ends, so that the next run can continue from there."""
+        mark = self.journal.odometry_mark
+        if ends := [row.end for sealed in committed for row in sealed.bundle.odometry]:
+            mark = self._downtime.mark_at(max(ends) - self._odometry_shift)
+        self._store_odometry_mark(mark)
+
+    def _store_odometry_mark(self, mark: OdometryMark | None) -> None:
+        try:
+            self.journal.set_odometry_mark(mark)
+        except JournalError as error:
+            self._note_journal_error(error)
+
+    def _accept(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
             self._sensors.put_down(measured.stamp)
+            self._forget_odometry_poses(measured.stamp)
             self._queue(measured)
         elif (corrected := self._sensors.correct(measured)) is not None:
             if isinstance(corrected, Fix) and corrected.by_operator:
                 corrected = self._sensors.repeater.supersede(corrected)
             self._queue(corrected)
-            if isinstance(corrected, OdometryRow) and (repeated := self._sensors.repeater.follow(corrected)):
-                self._queue(repeated)
+            if isinstance(corrected, OdometryRow) and isinstance(measured, OdometryRow):
+                self._odometry_shift = corrected.end - measured.end
+                if repeated := self._sensors.repeater.follow(corrected):
+                    self._queue(repeated)
 
     def _hold(self, fix: Fix) -> None:
         """Accept a fix, and repeat it until the robot moves."""
@@ -268,6 +311,8 @@ class Agent:
     def take_all(self, measured: Iterable[Measurement | Moved]) -> None:
         """Accept the measurements that a previous agent could not send, which it has corrected already."""
         for one in measured:
+            if isinstance(one, OdometryRow | Moved):
+                self._downtime.cancel()
             self._queue(one)
 
     @property
@@ -431,6 +476,7 @@ class Agent:
         except JournalError as error:
             self._note_journal_error(error)
             return
+        self._mark_odometry(self._unsent)
         self._bundles += len(self._unsent)
         while self._unsent:
             sealed = self._unsent.popleft()

@@ -153,11 +153,16 @@ class _Dock(_Line, frozen=True, tag="dock"):
     heading_sigma: float = DOCK_SIGMA[1]
 
 
-class _OdometryPose(_Line, frozen=True, tag="odometry_pose"):
+class _OdometryPose(_Line, frozen=True, tag="odometry_pose", omit_defaults=True):
     stamp: float
     x: float
     y: float
     theta: float
+    first: bool = False
+
+
+class FirstPose(FramePose):
+    """The first pose in the odometry frame that a program sends after its start."""
 
 
 class _Moved(_Line, frozen=True, tag="moved"):
@@ -335,7 +340,7 @@ def line_of(measurement: Measurement | Notice, sender: str | None = None) -> byt
         case HeldFix(fix):
             return fix_line(fix, hold=True)
         case FramePose(_, stamp, x, y, theta):
-            parsed = _OdometryPose(stamp, x, y, theta)
+            parsed = _OdometryPose(stamp, x, y, theta, isinstance(measurement, FirstPose))
         case Moved(stamp):
             parsed = _Moved(stamp)
         case Carried():
@@ -447,7 +452,8 @@ def _measured(parsed: _Line, robot: str) -> Measurement | Notice | tuple[Range, 
         case _Height():
             return Height(robot, parsed.stamp, parsed.z, parsed.sigma)
         case _OdometryPose():
-            return FramePose(robot, parsed.stamp, parsed.x, parsed.y, parsed.theta)
+            pose_type = FirstPose if parsed.first else FramePose
+            return pose_type(robot, parsed.stamp, parsed.x, parsed.y, parsed.theta)
         case _Moved() | Carried():
             if not abs(parsed.stamp) <= LARGEST:
                 raise MeasurementError(f"stamp must be a time in seconds, got {parsed.stamp}")

@@ -6,18 +6,18 @@ import logging
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from math import dist, inf
 from statistics import median
 
-from dgorl.errors import DgorlError, LogError, MeasurementError
+from dgorl.errors import DgorlError, LogError
 from dgorl.live.agent.json_logs import log_faults
-from dgorl.live.agent.sensor_lines import line_of
+from dgorl.live.agent.sensor_lines import FirstPose, line_of
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.live_map import TRANSFORMS, expected_topics, is_own_topic, likely_odometry_type
 from dgorl.live.ros2.middleware import Node
+from dgorl.live.ros2.odometry import LiveOdometry
 from dgorl.live.ros2.odometry_frames import OdometryHistory, Travel
 from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
@@ -27,7 +27,6 @@ from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
-from dgorl.measurements import FramePose
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 
@@ -39,6 +38,8 @@ ANTENNA_TOLERANCE_M = 0.05
 """An antenna may be this far from its position in the team file, which is well within the noise of a range."""
 POSE_INTERVAL_S = 0.05
 """The reference robot passes its odometry pose to the agent at most this often."""
+RARE_POSE_INTERVAL_S = 0.25
+"""The other robots need their poses only after a restart, so they pass fewer."""
 MOST_REASONS = 50
 """The largest number of distinct reasons for skipped input that are counted per topic.
 
@@ -80,6 +81,8 @@ class Inputs:
         self._subscribe_early = subscribe_early
         self.on_reset: Callable[[float, float], None] = lambda before, after: None
         """Receives the timestamps in seconds between which the robot's odometry pose was reset."""
+        self.pose_set_at = -inf
+        """The time in seconds at which an operator's pose last arrived."""
         self._types = MessageTypes(settings.msgs)
         self._static_transforms = TransformTree(settings.robot)
         self._subscriptions: dict[str, _Subscription] = {}
@@ -169,6 +172,11 @@ class Inputs:
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
 
+    @property
+    def odometry_since(self) -> float:
+        """The time in seconds at which the agent got its first odometry from this node, or infinity before that."""
+        return min((each.odometry.since for each in list(self._sensors.values()) if each.odometry), default=inf)
+
     def own_travel(self, since: float) -> Travel | None:
         """Return how this robot has moved in its ``odom`` frame since a time in seconds, or None without odometry."""
         history = self._histories.get(self._settings.robot)
@@ -247,7 +255,7 @@ class Inputs:
             handlers.append(lambda raw, arrival_ns: self._forward(topic, sensor, raw, arrival_ns))
         settings = self._settings
         for name, entry in self._map.robots.items():
-            is_needed = settings.tf or (name == robot and (settings.team_tf or settings.is_reference))
+            is_needed = settings.tf or (name == robot and settings.team_tf)
             if is_needed and entry.odometry and entry.odometry.topic == topic and entry.odometry.v is None:
                 tree = self._static_transforms if name == robot else TransformTree(name)
                 self._histories[name] = OdometryHistory(self._map, name, topic, message_type, layouts, tree)
@@ -257,6 +265,7 @@ class Inputs:
     def _set_pose(self, reader: InitialPoseReader, message: object, arrival_ns: int) -> None:
         if (pose := reader.read(message, arrival_ns)) is not None:
             log.info("an operator has set the pose", extra={"fields": {"x": pose.x, "y": pose.y, "theta": pose.theta}})
+            self.pose_set_at = arrival_ns * 1e-9
             self._send_line(line_of(pose))
 
     def _add_pose(self, robot: str, raw: bytes, arrival_ns: int) -> None:
@@ -264,16 +273,16 @@ class Inputs:
         reset = self._histories[robot].add(raw, arrival_ns, settings.motion)
         if robot == settings.robot and reset is not None:
             self.on_reset(*reset)
-        if robot == settings.robot and settings.is_reference:
-            self._send_odometry_pose()
 
-    def _send_odometry_pose(self) -> None:
-        """Pass the robot's newest pose in ``odom`` to the agent, so that the team frame is that frame itself."""
-        newest = self._histories[self._settings.robot].newest
-        if newest is not None and newest[0] >= self._pose_sent_at + POSE_INTERVAL_S:
-            self._pose_sent_at = newest[0]
-            with suppress(MeasurementError):  # The odometry itself counts impossible values.
-                self._send_line(line_of(FramePose(self._settings.robot, *newest)))
+    def _send_odometry_pose(self, odometry: LiveOdometry) -> None:
+        """Pass the robot's newest pose in ``odom`` to the agent, for the team frame and to bridge a restart."""
+        interval = POSE_INTERVAL_S if self._settings.is_reference else RARE_POSE_INTERVAL_S
+        if (pose := odometry.pose_after(self._pose_sent_at, interval)) is None:
+            return
+        if self._pose_sent_at == -inf:
+            pose = FirstPose(pose.robot, pose.stamp, pose.x, pose.y, pose.theta)
+        self._pose_sent_at = pose.stamp
+        self._send_line(line_of(pose))
 
     def _receive(self, topic: str, subscription: _Subscription, raw: bytes) -> None:
         """Handle one message. Its content must never end the thread that delivers messages."""
@@ -302,7 +311,10 @@ class Inputs:
         if source is not None and (odometry := self._sensors.get(source.topic)) and odometry is not sensor:
             sensor.reader.odometry_shift_ns = odometry.reader.clock.shift_ns
         known_others, known_delays = len(sensor.other_robots), len(sensor.reader.delays)
-        for line in sensor.lines(raw, arrival_ns):
+        lines = list(sensor.lines(raw, arrival_ns))
+        if sensor.odometry is not None:
+            self._send_odometry_pose(sensor.odometry)
+        for line in lines:
             self._send_line(line)
         if len(sensor.other_robots) > known_others:
             fields = {"topic": topic, "robots": sorted(sensor.other_robots)}

@@ -14,6 +14,7 @@ from dgorl.live.ros2.live_map import resolve
 from dgorl.live.ros2.map_pose import MapPose, find_world_pose
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
+from dgorl.live.ros2.pose_keeper import PoseKeeper
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import Report, describe_lateness
@@ -27,6 +28,8 @@ RENEWALS = 4
 """The transform is published at least this many times within its tolerance."""
 STALLED_PERIODS = 4
 """The updates have stalled after this many periods without an estimate."""
+FIRST_ODOMETRY_S = 0.75
+"""For this long after the first odometry, an estimate may still lack the motion from while the node was down."""
 
 
 class TransformSource(StrEnum):
@@ -35,6 +38,7 @@ class TransformSource(StrEnum):
     NONE = "none"
     ESTIMATE = "estimate"
     ODOMETRY = "odometry"
+    HELD = "held"
     OTHER = "other_localizer"
 
 
@@ -42,6 +46,7 @@ _EXPLANATIONS = {
     TransformSource.NONE: "there is no transform yet; set the robot's pose, dock it, or drive it among located peers",
     TransformSource.ESTIMATE: "the transform follows the estimate",
     TransformSource.ODOMETRY: "the transform continues by odometry",
+    TransformSource.HELD: "the transform keeps its value, because the estimate is less certain than dead reckoning",
     TransformSource.OTHER: "the source of the fixes publishes the transform",
 }
 
@@ -65,7 +70,7 @@ class MapOutputs:
             self._permit = DrivePermit(settings, node, prefix + "drive_permit", settings.max_sigma)
         self.interval = min(LONGEST_INTERVAL_S, settings.transform_tolerance / RENEWALS)
         self._lock = threading.Lock()
-        self._pose: MapPose | None = None
+        self._keeper = PoseKeeper(inputs, settings.motion)
         self._published_at = -inf
         self._reported_at = inf
         self._warned_at = -inf
@@ -80,16 +85,17 @@ class MapOutputs:
 
     def take(self, report: Report) -> list[messages.Message]:
         """Follow an estimate, and return the entries of the status on the permit and the transform."""
-        found = find_world_pose(report)
+        is_premature = self._estimated_at == -inf and report.stamp < self._inputs.odometry_since + FIRST_ODOMETRY_S
+        found = None if is_premature else find_world_pose(report)
         T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
         with self._lock:
             self._reported_at = self._settings.now()
+            source = TransformSource.NONE if self._keeper.pose is None else TransformSource.ODOMETRY
             if found is not None and T_odom_ego is not None:
-                self._pose = MapPose(find_origin(found.pose, T_odom_ego, report.stamp), found.tangent)
+                estimate = MapPose(find_origin(found.pose, T_odom_ego, report.stamp), found.tangent)
                 self._estimated_at = report.stamp
-                source = TransformSource.ESTIMATE
-            else:
-                source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
+                is_followed = self._keeper.offer(estimate, report.team_pose, self._moved_at)
+                source = TransformSource.ESTIMATE if is_followed else TransformSource.HELD
             if not self._transform.claim():
                 source = TransformSource.OTHER
             if self._permit is not None:
@@ -117,8 +123,7 @@ class MapOutputs:
             return
         with self._lock:
             now = self._settings.now()
-            if self._pose is not None and (travel := self._inputs.own_travel(self._pose.origin.stamp)) is not None:
-                self._pose = self._pose.follow(travel, self._settings.motion)
+            self._keeper.advance()
             self._publish_permit(now)
             self._warn_if_stalled(now)
             if owns_transform:
@@ -127,18 +132,20 @@ class MapOutputs:
     def _publish_permit(self, now: float) -> None:
         if self._permit is None:
             return
-        covariance = None if self._pose is None else self._covariance(self._pose, now)
+        pose = self._keeper.pose
+        covariance = None if pose is None else self._covariance(pose, now)
         self._permit.publish(covariance, now)
 
     def _publish_transform(self, now: float) -> None:
-        if self._pose is None or abs(now - self._published_at) < self.interval / 2:
+        pose = self._keeper.pose
+        if pose is None or abs(now - self._published_at) < self.interval / 2:
             return
         # TF answers only between two transforms, so the first one needs a predecessor.
         is_first = not 0 <= now - self._published_at < inf
-        self._transform.publish(self._pose.origin, now, since=now - LARGEST_GAP_S if is_first else None)
+        self._transform.publish(pose.origin, now, since=now - LARGEST_GAP_S if is_first else None)
         self._published_at = now
         if self._has_pose_topic:
-            self._publish_pose(self._pose, now)
+            self._publish_pose(pose, now)
 
     def _covariance(self, pose: MapPose, now: float) -> Array:
         if self._estimated_at <= self._moved_at <= now:
@@ -160,7 +167,7 @@ class MapOutputs:
         self._warned_at = now
         robot = self._settings.robot
         cause = f"the agent has had no estimate for {silent_s:.0f} s"
-        source = TransformSource.NONE if self._pose is None else TransformSource.ODOMETRY
+        source = TransformSource.NONE if self._keeper.pose is None else TransformSource.ODOMETRY
         if self._inputs.has_other_localizer:
             source = TransformSource.OTHER
         agent = messages.status_entry(f"dgorl/{robot}", robot, messages.STALE, cause)

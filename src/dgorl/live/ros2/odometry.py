@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from math import inf
 
 from dgorl.errors import MeasurementError
 from dgorl.logs.bags.axes import named_convention
@@ -11,7 +12,7 @@ from dgorl.logs.bags.mapping import BagMap, PoseSource
 from dgorl.logs.bags.pose_messages import PoseSample
 from dgorl.logs.bags.trajectory import Geometry, Stamps, Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_base_frame
-from dgorl.measurements import Movement
+from dgorl.measurements import FramePose, Movement
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.steps import OdometryStream
@@ -63,6 +64,19 @@ class LiveOdometry:
         self._trajectory = LiveTrajectory(bag_map, robot, source, tree)
         self._robot, self._skipped = robot, skipped
         self._stream: tuple[Geometry, OdometryStream] | None = None
+        self.since = inf
+        """The timestamp in seconds of the message that completed the first step."""
+        self._newest: tuple[float, Array] | None = None
+
+    def pose_after(self, stamp: float, interval: float) -> FramePose | None:
+        """Return the robot's newest pose in ``odom``, if it is valid and ``interval`` seconds or more from a time."""
+        if self._stream is None or self._newest is None or abs(self._newest[0] - stamp) < interval:
+            return None
+        newest_stamp, rows = self._newest
+        try:
+            return FramePose(self._robot, newest_stamp, *self._stream[0].base_poses(rows)[-1].tolist())
+        except MeasurementError:  # The odometry itself counts impossible values.
+            return None
 
     @property
     def faults(self) -> list[SensorFault]:
@@ -78,7 +92,10 @@ class LiveOdometry:
             source = geometry.stream_source(self._robot, has_jitter=has_jitter)
             self._stream = geometry, OdometryStream(source, self._skipped)
         for planar in geometry.samples(*ready):
+            self._newest = None if planar.pose is None else (planar.stamp, ready[1])
             try:
-                yield from self._stream[1].add(planar)
+                for step in self._stream[1].add(planar):
+                    self.since = min(self.since, stamp_ns * 1e-9)
+                    yield step
             except MeasurementError:
                 self._skipped["odometry with impossible values"] += 1

@@ -173,7 +173,7 @@ class TopicSensor:
         """The time of the first odometry in seconds, and the names that it gives to its frame and the robot's."""
         self._tree = tree = TransformTree(robot) if static_transforms is None else static_transforms
         source, imu = self.reader.odometry, bag_map.robots[robot].imu
-        self._odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
+        self.odometry = LiveOdometry(bag_map, robot, source, tree, self.skipped) if source else None
         self._gyro = GyroReader(robot, imu, tree, self.skipped) if imu and imu.topic == topic else None
         fix = bag_map.robots[robot].fix
         has_fixes = fix is not None and fix.topic == topic
@@ -187,7 +187,7 @@ class TopicSensor:
     @property
     def faults(self) -> list[SensorFault]:
         """The faults of the odometry on this topic, and its missing transform or backlog for as long as that lasts."""
-        faults = [] if self._odometry is None else self._odometry.faults
+        faults = [] if self.odometry is None else self.odometry.faults
         if isinstance(self.fixes, TfFixReader) and not self.fixes.has_pose and self._has_started:
             began = seconds(self._first_arrival_ns or 0)
             sensor = f"fix topic {self._topic}"
@@ -222,11 +222,11 @@ class TopicSensor:
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
             measurements += self._averager.add(sample)
         for pose, pose_ns in poses:
-            assert self._odometry is not None
+            assert self.odometry is not None
             self._tree.odometry_frame = pose.child_frame
             self._tree.odometry_parent = pose.frame
             self.odometry_frames = self.odometry_frames or (seconds(pose_ns), pose.frame, pose.child_frame)
-            measurements += self._odometry.add(pose, pose_ns, has_jitter=self.reader.uses_arrival_time)
+            measurements += self.odometry.add(pose, pose_ns, has_jitter=self.reader.uses_arrival_time)
         measurements += self.reader.harvest.readings
         self.reader.harvest.readings.clear()
         for given in measurements:

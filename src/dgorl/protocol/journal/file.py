@@ -10,6 +10,7 @@ from __future__ import annotations
 import fcntl
 import os
 import sqlite3
+import struct
 import zlib
 from collections.abc import Mapping
 from contextlib import closing
@@ -198,6 +199,18 @@ class MarkState:
     boot: str = ""
 
 
+class OdometryMark(NamedTuple):
+    """The robot's pose in its odometry frame at ``stamp`` seconds, where its stored odometry ends."""
+
+    stamp: float
+    x: float
+    y: float
+    theta: float
+
+
+_ODOMETRY_MARK = struct.Struct("<4d")
+
+
 class Mark:
     """A small file beside the journal that keeps the next unused sequence number, even if the database is truncated.
 
@@ -210,6 +223,7 @@ class Mark:
         Raises JournalError if another agent uses the journal or the file cannot be written.
         """
         self.path = find_companion(journal, MARK)
+        self._boot = boot()
         try:
             self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         except OSError as error:
@@ -237,6 +251,28 @@ class Mark:
                 sync_folder(self.path.parent)
         except OSError as error:
             raise JournalError(f"{self.path}: cannot be written: {error.strerror}; nothing was sent") from error
+
+    def read_odometry(self, epoch: int, following: int) -> OdometryMark | None:
+        """Return the pose that was stored for this epoch and next sequence number since the last boot, or None."""
+        line = os.pread(self._file, MARK_BYTES, MARK_BYTES)
+        try:
+            mark = OdometryMark(*_ODOMETRY_MARK.unpack(bytes.fromhex(line.partition(b" ")[0].decode("ascii"))))
+        except (ValueError, struct.error):
+            return None
+        return mark if line == self._encode_odometry(mark, epoch, following) else None
+
+    def write_odometry(self, mark: OdometryMark | None, epoch: int, following: int) -> None:
+        """Store or erase the pose, in a second line that older releases ignore. Raises JournalError."""
+        try:
+            os.pwrite(self._file, self._encode_odometry(mark, epoch, following), MARK_BYTES)
+        except OSError as error:
+            raise JournalError(f"{self.path}: cannot be written: {error.strerror}") from error
+
+    def _encode_odometry(self, mark: OdometryMark | None, epoch: int, following: int) -> bytes:
+        """Return the line of a pose. Its checksum also covers everything whose change makes the pose outdated."""
+        values = "-" if mark is None else _ODOMETRY_MARK.pack(*mark).hex()
+        checksum = zlib.crc32(f"{values} {epoch} {following} {self._boot}".encode())
+        return f"{values} {checksum:08x}".encode().ljust(MARK_BYTES - 1) + b"\n"
 
     def close(self) -> None:
         """Close the file and release its lock, so that another agent may use the journal."""

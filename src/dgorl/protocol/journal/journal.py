@@ -25,7 +25,7 @@ from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import peek, unwrap_bundle
 from dgorl.protocol.journal.carry_over import carry_over
 from dgorl.protocol.journal.entries import Entries, Entry, RestoredState, version_for_bundle
-from dgorl.protocol.journal.file import Mark, MarkState, boot, open_journal
+from dgorl.protocol.journal.file import Mark, MarkState, OdometryMark, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
 from dgorl.protocol.journal.schema import (
     FIXES_VERSION,
@@ -88,6 +88,8 @@ class Journal:
     """The team pose's first unused counter of jumps."""
     state: SavedState | None = None
     """The newest saved state of the estimator that holds under the present settings."""
+    odometry_mark: OdometryMark | None = None
+    """The pose at which the robot's stored odometry ends. It does not survive a reboot or a new epoch."""
     refused = ""
     """The disk error that prevents journaling. It is only set in :class:`~dgorl.protocol.journal.none.NoJournal`."""
     _run: Run
@@ -119,6 +121,7 @@ class Journal:
             notices = [f"{path}: cannot be read, set aside as {aside.name}"] if aside else []
             self.notices = (*notices, *self._resume(state, memory, roster.team, epoch))
             self.born = self._born(roster)
+            self.odometry_mark = mark.read_odometry(self.epoch, self.next_sequence)
         except BaseException:
             self._database.close()
             raise
@@ -252,6 +255,12 @@ class Journal:
                 self._entries.set_jumps(jumps)
             self.jumps = jumps
 
+    def set_odometry_mark(self, mark: OdometryMark | None) -> None:
+        """Record or erase the pose. It holds until the next :meth:`commit_own`. Raises JournalError."""
+        if mark is not None or self.odometry_mark is not None:
+            self.odometry_mark = mark
+            self._mark.write_odometry(mark, self.epoch, self.next_sequence)
+
     def set_state(self, state: SavedState) -> None:
         """Record the estimator's state for the next run. Raises JournalError if writing fails."""
         with self._committed():
@@ -290,6 +299,7 @@ class Journal:
             self._entries.add_run(replace(run, state=self.state))
             self.known, self.accepted = self._entries.recall(-inf if self._now is None else self._now - self._keep)
         self._run, self.epoch, self.next_sequence, self.born = run, epoch, 0, None
+        self.odometry_mark = None
         self._write_mark(0)
 
     def close(self) -> None:

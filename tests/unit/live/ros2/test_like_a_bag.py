@@ -19,7 +19,7 @@ from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import read_live_map
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.log import in_order
-from dgorl.measurements import Measurement
+from dgorl.measurements import FramePose, Measurement
 from dgorl.sensing.kinds import robots_of
 from tests.support.bags import team
 from tests.support.bags.recorder import Recorded
@@ -63,7 +63,8 @@ def live(messages: list[Recorded], map_file: Path) -> tuple[list[Measurement], I
     for topic, arrival, message in sorted(messages, key=lambda one: one.log):
         now[0] = arrival * 1e-9
         node.callbacks.get(topic, len)(bytes(team.types().serialize_cdr(message, message.__msgtype__)))
-    return list(in_order(read_line(line, "ugv1", ROBOTS, now[0], 60.0) for line in lines)), inputs
+    parsed = (read_line(line, "ugv1", ROBOTS, now[0], 60.0) for line in lines)
+    return list(in_order(each for each in parsed if not isinstance(each, FramePose))), inputs
 
 
 def imu(rate: float, gravity: float = 0.0) -> list[Recorded]:
