@@ -9,8 +9,8 @@ setup(
     data_files=[
         ("share/ament_index/resource_index/packages", ["resource/dgorl_ros"]),
         ("share/dgorl_ros", ["package.xml"]),
-        ("share/dgorl_ros/config", ["config/parameters.yaml"]),
-        ("share/dgorl_ros/launch", ["launch/dgorl.launch.py"]),
+        ("share/dgorl_ros/config", ["config/nav2.yaml", "config/parameters.yaml"]),
+        ("share/dgorl_ros/launch", ["launch/dgorl.launch.py", "launch/nav2.launch.py"]),
         ("share/dgorl_ros/rviz", ["rviz/dgorl.rviz"]),
     ],
     license="MIT",

@@ -66,6 +66,7 @@ def launch_command(folder: Path, monkeypatch: pytest.MonkeyPatch, **arguments: s
         get_package_share_directory=lambda _: PACKAGE,
     )
     with monkeypatch.context() as patch:
+        patch.syspath_prepend(PACKAGE)
         for module in ("launch", "launch.actions", "launch_ros.actions", "ament_index_python.packages"):
             patch.setitem(sys.modules, module, stubs)
         *declared, create = runpy.run_path(str(PACKAGE / "launch" / "dgorl.launch.py"))["generate_launch_description"]()

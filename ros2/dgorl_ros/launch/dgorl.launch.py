@@ -3,10 +3,10 @@
 Example: ros2 launch dgorl_ros dgorl.launch.py robot:=r1 team:=team.yaml key:=r1.key topic_map:=map.yaml rviz:=true
 """
 
-import re
 from pathlib import Path
 
 from ament_index_python.packages import get_package_share_directory
+from dgorl_ros.names import to_ros_name
 from launch import LaunchContext, LaunchDescription
 from launch.actions import DeclareLaunchArgument, OpaqueFunction
 from launch_ros.actions import Node
@@ -39,7 +39,7 @@ def create_nodes(context: LaunchContext) -> list[Node]:
     arguments, share = context.launch_configurations, Path(get_package_share_directory("dgorl_ros"))
     parameters = {name: arguments[name] for name in (*REQUIRED, *OPTIONAL) if arguments[name]}
     parameters.update({name: arguments[name].lower() == "true" for name in SWITCHES if arguments[name]})
-    ros_name = re.sub(r"^(?=\d)", "_", re.sub(r"\W", "_", arguments["robot"], flags=re.ASCII))
+    ros_name = to_ros_name(arguments["robot"])
     namespace = "/" + arguments["namespace"].strip("/")
     parameter_file = arguments["params_file"] or str(share / "config" / "parameters.yaml")
     nodes = [

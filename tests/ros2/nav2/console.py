@@ -1,0 +1,106 @@
+"""What an operator does with a robot, and sees of it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import cos, inf, sin
+from typing import Any
+
+import numpy as np
+from action_msgs.msg import GoalStatus
+from diagnostic_msgs.msg import DiagnosticArray
+from nav2_msgs.action import NavigateToPose, Spin
+from rclpy.action import ActionClient
+from std_srvs.srv import Trigger
+from tf2_msgs.msg import TFMessage
+
+from dgorl.live.ros2 import messages
+from dgorl.live.ros2.settings import AMCL_TOLERANCE_S
+from dgorl.se2 import Array
+from tests.ros2.nav2.site import STATIONS
+from tests.ros2.partner import Partner
+from tests.ros2.test_tutorial import planar
+from tests.support.ros2.team import seconds
+
+RETRY_S = 2.0
+RVIZ_COVARIANCE = np.diag([0.25, 0.25, 0.0, 0.0, 0.0, 0.0685]).ravel()
+
+
+class Console:
+    """Sends a robot from station to station, and repeats a goal that Nav2 rejects or aborts."""
+
+    def __init__(self, name: str, partner: Partner, station: int) -> None:
+        self.T_map_odom: Array | None = None
+        self.node_time = inf
+        """The time on the clock of DGORL's node in seconds, according to its newest transform."""
+        self.stop_reason = ""
+        self.aborts: Counter[int] = Counter()
+        """The number of aborted goals for each of Nav2's error codes."""
+        self._station = station + 1
+        self._request: Any = None
+        self._result: Any = None
+        self._sent_at = -inf
+        node = partner.node
+        self._navigate = ActionClient(node, NavigateToPose, f"/{name}/navigate_to_pose")
+        self._spin = ActionClient(node, Spin, f"/{name}/spin")
+        self._services = {
+            key: node.create_client(Trigger, f"/{name}/dgorl/{name}/{key}") for key in ("carried", "moved")
+        }
+        self._set_pose = partner.advertise(f"/{name}/initialpose", messages.POSE)
+        node.create_subscription(TFMessage, f"/{name}/tf", self._take_transforms, 100)
+        node.create_subscription(DiagnosticArray, f"/{name}/dgorl/{name}/status", self._take_status, 10)
+
+    def click(self, pose: Array) -> None:
+        """Set the pose as RViz does."""
+        x, y, yaw = pose.tolist()
+        fields = {"position.x": x, "position.y": y, "orientation.z": sin(yaw / 2), "orientation.w": cos(yaw / 2)}
+        values = {f"pose.pose.{name}": value for name, value in fields.items()}
+        self._set_pose({"header.frame_id": "map", "pose.covariance": RVIZ_COVARIANCE, **values})
+
+    def call(self, service: str) -> Any:
+        """Call one of DGORL's services, and return the future of its answer."""
+        return self._services[service].call_async(Trigger.Request())
+
+    def spin(self) -> Any:
+        """Ask for the recovery that turns the robot on the spot, and return the future of the goal's handle."""
+        goal = Spin.Goal(target_yaw=1.57)
+        goal.time_allowance.sec = 3
+        return self._spin.send_goal_async(goal)
+
+    def dispatch(self, now: float) -> tuple[float, float] | None:
+        """Keep a goal active. Return the position of a goal that Nav2 has just reached."""
+        goal = STATIONS[self._station % len(STATIONS)]
+        if self._result is not None:
+            return goal if self._collect_result() else None
+        if self._request is not None and self._request.done():
+            handle = self._request.result()
+            self._request = None
+            self._result = handle.get_result_async() if handle.accepted else None
+        elif self._request is None and now > self._sent_at + RETRY_S and self._navigate.server_is_ready():
+            message = NavigateToPose.Goal()
+            message.pose.header.frame_id = "map"
+            message.pose.pose.position.x, message.pose.pose.position.y = goal
+            self._request = self._navigate.send_goal_async(message)
+            self._sent_at = now
+        return None
+
+    def _collect_result(self) -> bool:
+        if not self._result.done():
+            return False
+        outcome = self._result.result()
+        self._result = None
+        if outcome.status != GoalStatus.STATUS_SUCCEEDED:
+            self.aborts[outcome.result.error_code] += 1
+            return False
+        self._station += 1
+        return True
+
+    def _take_transforms(self, message: Any) -> None:
+        for each in message.transforms:
+            if each.header.frame_id == "map":
+                self.T_map_odom = planar(each.transform.translation, each.transform.rotation)
+                self.node_time = seconds(each.header) - AMCL_TOLERANCE_S
+
+    def _take_status(self, message: Any) -> None:
+        for entry in message.status:
+            self.stop_reason = {pair.key: pair.value for pair in entry.values}.get("stop_reason", self.stop_reason)

@@ -1,0 +1,121 @@
+"""The shipped launch file drives simulated robots with the real Nav2, through the mishaps of a working day."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from importlib.util import find_spec
+from math import dist, inf
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import numpy as np
+import pytest
+
+from dgorl import se2
+
+if TYPE_CHECKING:
+    from tests.ros2.nav2.shift import Robot, Shift
+
+HAS_NAV2 = all(map(find_spec, ("nav2_msgs", "ros2launch")))
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not HAS_NAV2, reason="Nav2 is not installed; this test needs navigation2 and nav2_bringup"),
+    pytest.mark.filterwarnings("ignore::DeprecationWarning"),  # ROS imports deprecated modules.
+]
+
+GOALS = 40
+CAREFUL_CLICK = np.array([0.05, -0.05, 0.03])
+CARELESS_CLICK = np.array([0.2, -0.2, 0.15])
+LARGEST_ERROR_M = 0.5
+
+
+def reach(shift: Shift, goals: int) -> None:
+    while (reached := len(shift.misses)) < goals:
+        shift.run_until(lambda: len(shift.misses) > reached, 120.0)
+    print(shift.describe())
+
+
+def wait_for_speed(shift: Shift, robot: Robot) -> None:
+    def is_fast() -> bool:
+        before = robot.drivers.truth
+        shift.run(1.0)
+        return dist(before[:2], robot.drivers.truth[:2]) > 0.35
+
+    shift.run_until(is_fast, 120.0)
+
+
+def set_first_poses(shift: Shift) -> None:
+    """Set the poses after more than the minute for which Nav2 waits by default."""
+    shift.run_until(lambda: all(robot.console.stop_reason for robot in shift.robots.values()), 120.0)
+    shift.run(70.0)
+    for robot in shift.robots.values():
+        if robot.console.stop_reason != "none":
+            robot.console.click(robot.drivers.truth + CAREFUL_CLICK)
+
+
+def restart_node(shift: Shift, robot: Robot) -> None:
+    wait_for_speed(shift, robot)
+    killed_at = shift.now
+    before = robot.drivers.truth
+    robot.bringup.kill_node()
+    shift.run(0.2)
+    robot.console.node_time = inf  # The clock must not wait for the restart.
+    shift.run(1.0)
+    robot.console.stop_reason = ""
+    shift.run_until(lambda: robot.console.stop_reason == "none", 90.0)
+    driven = dist(before[:2], robot.drivers.truth[:2])
+    print(f"The robot drove {driven:.2f} m without its node, and may drive after {shift.now - killed_at:.0f} s.")
+    assert driven < 0.8
+    assert robot.error < LARGEST_ERROR_M
+    wait_for_speed(shift, robot)
+
+
+def click_carelessly(shift: Shift, robot: Robot) -> None:
+    wait_for_speed(shift, robot)
+    robot.console.click(robot.drivers.truth + CARELESS_CLICK)
+    worst = 0.0
+    for _ in range(100):
+        shift.run(0.1)
+        worst = max(worst, *(each.error for each in shift.robots.values()))
+    print(f"The largest error after the click is {worst:.2f} m.")
+    assert worst < LARGEST_ERROR_M
+
+
+def lose_pose(shift: Shift, robot: Robot) -> None:
+    """Carry a robot away while its goal is active. Neither that goal nor a recovery may move it."""
+    wait_for_speed(shift, robot)
+    before = robot.drivers.truth
+    shift.run_until(robot.console.call("carried").done, 10.0)
+    shift.run(2.0)
+    driven = dist(before[:2], robot.drivers.truth[:2])
+    print(f"The robot drove {driven:.2f} m after it was reported as carried.")
+    assert driven < 0.4
+    assert robot.console.stop_reason == "carried"
+    place = np.array([14.5, 8.5, -2.0])
+    robot.drivers.truth = place
+    shift.run_until(robot.console.call("moved").done, 10.0)
+    recovery = robot.console.spin()
+    shift.run(30.0)
+    assert recovery.result().accepted
+    assert robot.console.stop_reason != "none"
+    assert se2.between(place, robot.drivers.truth) == pytest.approx(0.0, abs=0.01)
+    robot.console.click(place + CAREFUL_CLICK)
+    wait_for_speed(shift, robot)
+
+
+@pytest.mark.parametrize("has_anchors", [True, False], ids=["anchors", "fixes"])
+def test_robots_reach_their_goals_without_touching_a_wall(tmp_path: Path, domain: int, has_anchors: bool) -> None:
+    from tests.ros2.nav2.shift import Shift  # It imports Nav2's messages.
+
+    stations = {"r1": 0, "r2": 3} if has_anchors else {"r1": 0, "r2": 2, "r3": 4}
+    with ExitStack() as stack:
+        shift = Shift(stack, tmp_path, domain, stations, has_anchors=has_anchors)
+        set_first_poses(shift)
+        reach(shift, 6)
+        restart_node(shift, shift.robots["r2"])
+        reach(shift, 14)
+        click_carelessly(shift, shift.robots["r1"])
+        reach(shift, 20)
+        lose_pose(shift, shift.robots["r2"])
+        reach(shift, GOALS)
+        assert max(shift.misses) < 0.25 + LARGEST_ERROR_M
