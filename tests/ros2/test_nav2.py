@@ -94,9 +94,9 @@ def lose_pose(shift: Shift, robot: Robot) -> None:
     place = np.array([14.5, 8.5, -2.0])
     robot.drivers.truth = place
     shift.run_until(robot.console.call("moved").done, 10.0)
-    recovery = robot.console.spin()
+    robot.console.spin()
     shift.run(30.0)
-    assert recovery.result().accepted
+    assert robot.console.spin_request.result().accepted
     assert robot.console.stop_reason != "none"
     assert se2.between(place, robot.drivers.truth) == pytest.approx(0.0, abs=0.01)
     robot.console.click(place + CAREFUL_CLICK)

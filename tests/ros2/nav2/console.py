@@ -22,7 +22,7 @@ from tests.ros2.partner import Partner
 from tests.ros2.test_tutorial import planar
 from tests.support.ros2.team import seconds
 
-RETRY_S = 2.0
+DISPATCH_S = 0.5
 RVIZ_COVARIANCE = np.diag([0.25, 0.25, 0.0, 0.0, 0.0, 0.0685]).ravel()
 
 
@@ -36,10 +36,13 @@ class Console:
         self.stop_reason = ""
         self.aborts: Counter[int] = Counter()
         """The number of aborted goals for each of Nav2's error codes."""
+        self.reached: list[tuple[float, float]] = []
+        self.spin_request: Any = None
+        """The future of the goal's handle, after :meth:`spin`."""
         self._station = station + 1
         self._request: Any = None
         self._result: Any = None
-        self._sent_at = -inf
+        self._wants_spin = False
         node = partner.node
         self._navigate = ActionClient(node, NavigateToPose, f"/{name}/navigate_to_pose")
         self._spin = ActionClient(node, Spin, f"/{name}/spin")
@@ -49,6 +52,8 @@ class Console:
         self._set_pose = partner.advertise(f"/{name}/initialpose", messages.POSE)
         node.create_subscription(TFMessage, f"/{name}/tf", self._take_transforms, 100)
         node.create_subscription(DiagnosticArray, f"/{name}/dgorl/{name}/status", self._take_status, 10)
+        # rclpy can lose the answer to a goal that another thread than its executor's has sent.
+        node.create_timer(DISPATCH_S, self._dispatch)
 
     def click(self, pose: Array) -> None:
         """Set the pose as RViz does."""
@@ -61,39 +66,38 @@ class Console:
         """Call one of DGORL's services, and return the future of its answer."""
         return self._services[service].call_async(Trigger.Request())
 
-    def spin(self) -> Any:
-        """Ask for the recovery that turns the robot on the spot, and return the future of the goal's handle."""
-        goal = Spin.Goal(target_yaw=1.57)
-        goal.time_allowance.sec = 3
-        return self._spin.send_goal_async(goal)
+    def spin(self) -> None:
+        """Ask for the recovery that turns the robot on the spot."""
+        self._wants_spin = True
 
-    def dispatch(self, now: float) -> tuple[float, float] | None:
-        """Keep a goal active. Return the position of a goal that Nav2 has just reached."""
+    def _dispatch(self) -> None:
+        if self._wants_spin and self.spin_request is None:
+            spin = Spin.Goal(target_yaw=1.57)
+            spin.time_allowance.sec = 3
+            self.spin_request = self._spin.send_goal_async(spin)
         goal = STATIONS[self._station % len(STATIONS)]
         if self._result is not None:
-            return goal if self._collect_result() else None
-        if self._request is not None and self._request.done():
+            self._collect_result(goal)
+        elif self._request is not None and self._request.done():
             handle = self._request.result()
             self._request = None
             self._result = handle.get_result_async() if handle.accepted else None
-        elif self._request is None and now > self._sent_at + RETRY_S and self._navigate.server_is_ready():
+        elif self._request is None and self._navigate.server_is_ready():
             message = NavigateToPose.Goal()
             message.pose.header.frame_id = "map"
             message.pose.pose.position.x, message.pose.pose.position.y = goal
             self._request = self._navigate.send_goal_async(message)
-            self._sent_at = now
-        return None
 
-    def _collect_result(self) -> bool:
+    def _collect_result(self, goal: tuple[float, float]) -> None:
         if not self._result.done():
-            return False
+            return
         outcome = self._result.result()
         self._result = None
-        if outcome.status != GoalStatus.STATUS_SUCCEEDED:
+        if outcome.status == GoalStatus.STATUS_SUCCEEDED:
+            self._station += 1
+            self.reached.append(goal)
+        else:
             self.aborts[outcome.result.error_code] += 1
-            return False
-        self._station += 1
-        return True
 
     def _take_transforms(self, message: Any) -> None:
         for each in message.transforms:

@@ -129,8 +129,8 @@ class Shift:
                 robot.drivers.publish_fix()
             if not has_fixes and robot.console.stop_reason == "none" and robot.error < inf:
                 self._errors.append(robot.error)
-            if goal := robot.console.dispatch(self.now):
-                self.misses.append(dist(goal, positions[name]))
+            if robot.console.reached:
+                self.misses.append(dist(robot.console.reached.pop(), positions[name]))
         self._check_contacts(list(positions.values()))
 
     def _check_contacts(self, positions: list[list[float]]) -> None:

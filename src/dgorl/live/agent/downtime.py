@@ -12,9 +12,9 @@ from math import hypot, inf, remainder, tau
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.measurements import LONGEST, Displacement, FramePose, Movement, Odometry
+from dgorl.measurements import LONGEST, SMALLEST_SIGMA, Covariance, Displacement, FramePose, Movement, Odometry
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.journal.file import OdometryMark
 from dgorl.se2 import Array
@@ -30,6 +30,10 @@ SAME_POSE = 0.1
 """Poses that differ by less, in meters and radians, are not told apart. A filter's pose drifts even at rest."""
 JITTER_M = 0.005
 """A smaller motion is the noise of a standstill."""
+DETOUR_FACTOR = 2.0
+"""The robot is taken to have driven and turned this many times as much as its poses show."""
+CURVATURE_PER_M = 1.0
+"""It is also taken to have steered by this many radians for each meter."""
 FROZEN_TRAVEL_M = 0.03
 """Poses are not trusted if they stay the same while the odometry travels this far."""
 
@@ -42,7 +46,7 @@ class Downtime:
 
     def __init__(self, robot: str, configuration: Configuration, before: OdometryMark | None) -> None:
         self._robot = robot
-        self._top_speed = motion_settings(configuration, robot).maximum_speed
+        self._motion = motion_settings(configuration, robot)
         self._longest_s = min(LONGEST, configuration.history / 2)
         self._before = before
         self._poses: deque[FramePose] = deque(maxlen=KEPT)
@@ -136,11 +140,26 @@ class Downtime:
         if seconds > self._longest_s:
             return [Moved(end)] if max(distance, abs(dtheta)) > SAME_POSE else []
         # A robot that is nearer to the origin than to its last pose has more likely driven there after a reset.
-        if distance > SAME_POSE + min(self._top_speed * seconds, hypot(*T_odom_after[:2])):
+        if distance > SAME_POSE + min(self._motion.maximum_speed * seconds, hypot(*T_odom_after[:2])):
             return [Moved(end)]
         if travel_of((dx, dy, dtheta)) < JITTER_M:
             return [Odometry(self._robot, before.stamp, end, 0.0, 0.0)]
-        return [Displacement(self._robot, before.stamp, end, dx, dy, dtheta)]
+        covariance = _find_covariance(distance, abs(dtheta), seconds, self._motion)
+        return [Displacement(self._robot, before.stamp, end, dx, dy, dtheta, covariance)]
+
+
+def _find_covariance(distance: float, turn: float, seconds: float, motion: Motion) -> Covariance:
+    """Return the noise of the wheels on a plausible path that ends ``distance`` meters and ``turn`` radians away.
+
+    The estimator would assume that the robot drove all the time, but a robot without its localizer soon stops.
+    """
+    path = DETOUR_FACTOR * distance
+    turning = min(DETOUR_FACTOR * turn + CURVATURE_PER_M * path, motion.maximum_turn_rate * seconds)
+    heading = motion.heading_per_second**2 * seconds + motion.heading_per_radian**2 * turning
+    heading += motion.heading_per_metre**2 * path + SMALLEST_SIGMA**2
+    position = motion.position_per_second**2 * seconds + motion.forward_per_metre**2 * path
+    position += heading * distance**2 / 3 + SMALLEST_SIGMA**2
+    return position, 0.0, 0.0, position, 0.0, heading
 
 
 def _was_reset(before: OdometryMark, T_odom_after: Array) -> bool:

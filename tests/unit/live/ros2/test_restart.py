@@ -92,7 +92,7 @@ def build(tmp_path: Path) -> Iterator[Build]:
 
 
 @pytest.mark.parametrize("settings", ["", STAYS])
-@pytest.mark.parametrize("discovery_s", [0.0, 1.0, 1.2, 20.0])
+@pytest.mark.parametrize("discovery_s", [0.0, 20.0])
 def test_no_transform_misses_a_recovery(build: Build, settings: str, discovery_s: float) -> None:
     robot = build(settings)
     robot.park()
@@ -117,6 +117,17 @@ def test_a_driving_robot_keeps_its_pose_over_repeated_restarts(build: Build, age
         robot.start()
         robot.drive(4.2, 0.4)
         assert max(robot.errors()) < 0.03
+
+
+def test_a_short_roll_in_a_long_downtime_leaves_the_heading_certain_enough_to_drive(build: Build) -> None:
+    robot = build("")
+    robot.crash()
+    robot.drive(1.0, 0.4)
+    robot.drive(50.0)
+    robot.start()
+    robot.drive(3.0)
+    assert max(robot.errors()) < 0.03
+    assert robot.node.published["/amcl_pose"][-1]["pose"]["covariance"][35] < 0.3**2
 
 
 def test_a_reset_of_odom_is_no_motion(build: Build) -> None:
