@@ -33,6 +33,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
+    OUTAGE_S,
     WORLD,
     Displacement,
     Fix,
@@ -347,7 +348,8 @@ class MeasurementStore:
             self.rejected[f"odometry of {robot}, whose odometry type is `none`"] += len(odometry.pop(robot))
         for robot, rows in odometry.items():
             _widen(self.driven, robot, min(map(_START, rows)), max(map(_END, rows)))
-            stated = [m.start for m in rows if isinstance(m, Displacement) and m.covariance and not m.gyro_aided]
+            with_covariance = (m for m in rows if isinstance(m, Displacement) and m.covariance and not m.gyro_aided)
+            stated = [m.start for m in with_covariance if m.end - m.start <= OUTAGE_S]
             if stated and self.configuration.motion.stated_covariance:
                 self.covariance_since[robot] = min(self.covariance_since.get(robot, inf), *stated)
         if self._beacons:

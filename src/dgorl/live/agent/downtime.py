@@ -14,7 +14,16 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.measurements import LONGEST, SMALLEST_SIGMA, Covariance, Displacement, FramePose, Movement, Odometry
+from dgorl.measurements import (
+    LONGEST,
+    OUTAGE_S,
+    SMALLEST_SIGMA,
+    Covariance,
+    Displacement,
+    FramePose,
+    Movement,
+    Odometry,
+)
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.journal.file import OdometryMark
 from dgorl.se2 import Array
@@ -144,7 +153,7 @@ class Downtime:
             return [Moved(end)]
         if travel_of((dx, dy, dtheta)) < JITTER_M:
             return [Odometry(self._robot, before.stamp, end, 0.0, 0.0)]
-        covariance = _find_covariance(distance, abs(dtheta), seconds, self._motion)
+        covariance = _find_covariance(distance, abs(dtheta), seconds, self._motion) if seconds > OUTAGE_S else None
         return [Displacement(self._robot, before.stamp, end, dx, dy, dtheta, covariance)]
 
 

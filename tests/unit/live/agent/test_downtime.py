@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from dgorl.configuration import Configuration
+from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import Movement
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.journal import file
@@ -38,11 +40,11 @@ def work(bench: Bench, settings: str = "", pose_speed: float = SPEED) -> None:
     agent.publish(bench.air.now, bench.air.now, final=True)
 
 
-def restart(bench: Bench, x: float | None) -> Movement | Moved | None:
-    """Restart after 10 s, and return what the agent adds to the odometry."""
+def restart(bench: Bench, x: float | None, down_s: float = 10.0) -> Movement | Moved | None:
+    """Restart the agent, and return what it adds to the odometry."""
     old = bench.agents.pop("r1")
     old.close()
-    bench.air.now += 10.0
+    bench.air.now += down_s
     agent = bench.start("r1", old.team)
     drive(bench, 4.0, x)
     added = [each for each in agent.waiting() if getattr(each, "v", 0.0) != SPEED]
@@ -57,6 +59,15 @@ def test_one_step_fills_the_gap_exactly(bench: Bench, distance: float, offset: f
     work(bench, f"corrections: [{{sensors: [odometry], time_offset: {offset}}}]" if offset else "")
     step = restart(bench, 50.0 + distance)
     assert (step.start - offset, step.end - offset, *motion_of(step)) == pytest.approx((102.5, 112.5, distance, 0, 0))
+
+
+@pytest.mark.parametrize("down_s", [2.0, 10.0])
+def test_the_noise_of_the_wheels_is_still_learned_afterward(bench: Bench, down_s: float) -> None:
+    work(bench)
+    store = MeasurementStore(Configuration())
+    store._take_odometry({"r1": [restart(bench, 51.0, down_s)]}, {})
+    assert "r1" in store.driven
+    assert not store.covariance_since
 
 
 def test_a_step_beyond_the_top_speed_is_a_kidnapping(bench: Bench) -> None:
