@@ -251,12 +251,10 @@ class Agent:
         self._downtime.note_kidnapping(stamp)
         self._store_odometry_mark(None)
 
-    def _mark_odometry(self, committed: Iterable[Sealed]) -> None:
-        """Store the pose at which the odometry ends, so that the next run can continue from there."""
-        mark = self.journal.odometry_mark
-        if ends := [row.end for sealed in committed for row in sealed.bundle.odometry]:
-            mark = self._downtime.mark_at(max(ends) - self._odometry_shift)
-        self._store_odometry_mark(mark)
+    def _find_odometry_mark(self) -> OdometryMark | None:
+        """Return the pose at which the odometry ends with the unsent bundles. The next run continues from there."""
+        ends = [row.end for sealed in self._unsent for row in sealed.bundle.odometry]
+        return self._downtime.mark_at(max(ends) - self._odometry_shift) if ends else self.journal.odometry_mark
 
     def _store_odometry_mark(self, mark: OdometryMark | None) -> None:
         try:
@@ -471,12 +469,14 @@ class Agent:
             self._rejected["not committed in time"] += 1
         if not self._unsent:
             return
+        mark = self._find_odometry_mark()
         try:
+            self.journal.prepare_odometry_mark(mark, self._unsent[-1].bundle.sequence + 1)
             self.journal.commit_own(*self._unsent)
         except JournalError as error:
             self._note_journal_error(error)
             return
-        self._mark_odometry(self._unsent)
+        self._store_odometry_mark(mark)
         self._bundles += len(self._unsent)
         while self._unsent:
             sealed = self._unsent.popleft()

@@ -13,7 +13,7 @@ import sqlite3
 import struct
 import zlib
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -254,17 +254,18 @@ class Mark:
 
     def read_odometry(self, epoch: int, following: int) -> OdometryMark | None:
         """Return the pose that was stored for this epoch and next sequence number since the last boot, or None."""
-        line = os.pread(self._file, MARK_BYTES, MARK_BYTES)
-        try:
-            mark = OdometryMark(*_ODOMETRY_MARK.unpack(bytes.fromhex(line.partition(b" ")[0].decode("ascii"))))
-        except (ValueError, struct.error):
-            return None
-        return mark if line == self._encode_odometry(mark, epoch, following) else None
+        for line in os.pread(self._file, 2 * MARK_BYTES, MARK_BYTES).splitlines(keepends=True):
+            with suppress(ValueError, struct.error):
+                mark = OdometryMark(*_ODOMETRY_MARK.unpack(bytes.fromhex(line.partition(b" ")[0].decode("ascii"))))
+                if line == self._encode_odometry(mark, epoch, following):
+                    return mark
+        return None
 
-    def write_odometry(self, mark: OdometryMark | None, epoch: int, following: int) -> None:
-        """Store or erase the pose, in a second line that older releases ignore. Raises JournalError."""
+    def write_odometry(self, epoch: int, marks: Mapping[int, OdometryMark | None]) -> None:
+        """Store the poses for up to two next sequence numbers. Older releases ignore them. Raises JournalError."""
+        lines = b"".join(self._encode_odometry(mark, epoch, following) for following, mark in marks.items())
         try:
-            os.pwrite(self._file, self._encode_odometry(mark, epoch, following), MARK_BYTES)
+            os.pwrite(self._file, lines.ljust(2 * MARK_BYTES), MARK_BYTES)
         except OSError as error:
             raise JournalError(f"{self.path}: cannot be written: {error.strerror}") from error
 

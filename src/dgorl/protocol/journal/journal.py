@@ -259,7 +259,15 @@ class Journal:
         """Record or erase the pose. It holds until the next :meth:`commit_own`. Raises JournalError."""
         if mark is not None or self.odometry_mark is not None:
             self.odometry_mark = mark
-            self._mark.write_odometry(mark, self.epoch, self.next_sequence)
+            self._mark.write_odometry(self.epoch, {self.next_sequence: mark})
+
+    def prepare_odometry_mark(self, mark: OdometryMark | None, following: int) -> None:
+        """Record the pose that holds once ``following`` is the next sequence number. Raises JournalError.
+
+        Call this before :meth:`commit_own`, so that an agent that is killed during the commit finds the right pose.
+        """
+        if mark is not None:
+            self._mark.write_odometry(self.epoch, {self.next_sequence: self.odometry_mark, following: mark})
 
     def set_state(self, state: SavedState) -> None:
         """Record the estimator's state for the next run. Raises JournalError if writing fails."""

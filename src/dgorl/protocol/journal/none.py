@@ -14,7 +14,7 @@ from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.journal.companions import find_companion
 from dgorl.protocol.journal.failures import Failure, classify_failure
-from dgorl.protocol.journal.file import make_folder
+from dgorl.protocol.journal.file import OdometryMark, make_folder
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError, SensorRecord
 
@@ -68,6 +68,9 @@ class NoJournal(Journal):
 
     def set_jumps(self, jumps: int) -> None:
         """Do nothing, because the counter cannot be recorded without a file."""
+
+    def prepare_odometry_mark(self, mark: OdometryMark | None, following: int) -> None:
+        """Do nothing, because no odometry is stored."""
 
     def set_state(self, state: SavedState) -> None:
         """Do nothing, because the estimator's state cannot be recorded without a file."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -68,6 +69,20 @@ def test_the_noise_of_the_wheels_is_still_learned_afterward(bench: Bench, down_s
     store._take_odometry({"r1": [restart(bench, 51.0, down_s)]}, {})
     assert "r1" in store.driven
     assert not store.covariance_since
+
+
+@pytest.mark.parametrize(("method", "start", "distance"), [("_buffer", 102.5, 2.0), ("_write_mark", 103.5, 1.6)])
+def test_a_crash_during_a_commit_is_bridged(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch, method: str, start: float, distance: float
+) -> None:
+    work(bench)
+    drive(bench, 1.0, 50.0)
+    agent = bench.agents["r1"]
+    monkeypatch.setattr(agent.journal, method, sys.exit)
+    with pytest.raises(SystemExit):
+        agent.publish(bench.air.now, bench.air.now)
+    step = restart(bench, 52.0)
+    assert (step.start, step.dx) == pytest.approx((start, distance))
 
 
 def test_a_step_beyond_the_top_speed_is_a_kidnapping(bench: Bench) -> None:
