@@ -47,6 +47,21 @@ bool is_catching_up(const Step& step, const Segment& before, const MotionModel& 
   return false;
 }
 
+// A longer displacement [s] bridges an outage. OUTAGE_S in measurements.py has the same value.
+constexpr double kOutage = 5.0;
+constexpr double kSharingDetour = 20.0;  // About this many measurements share the detour in an outage.
+
+// Returns the standard deviation [m] of a robot's distance from the arc of a step, in a part of its time.
+double detour_within(const Step& step, double start, double end) {
+  if (step.end - step.start > kOutage + kRounding) {
+    // Its speed is not even. It may drive on at full speed until it misses its localizer, and then stand.
+    const double top_speed = kLimitSigmas * step.detour_speed;
+    return std::sqrt(kSharingDetour) * top_speed * std::min(end - step.start, step.end - end);
+  }
+  const double inside = std::min(start - step.start, step.end - end);
+  return inside < kOnArc ? 0.0 : step.detour_speed * inside;
+}
+
 }  // namespace
 
 Matrix3 KeyframeInterval::information_with(const Vector3& factors) const {
@@ -158,9 +173,7 @@ void Segment::append(const Step& step) {
         start,     end,      step.origin, fraction_of(step.delta, share), step.covariance * share,
         step.gyro, step.kind};
     if (measured) open_gyro_ += step.gyro ? end - start : start - end;
-    const double inside = std::min(start - step.start, step.end - end);
-    pieces_.push_back(
-        {piece, k, open_.delta, inside < kOnArc ? 0.0 : step.detour_speed * inside, is_moving, repeats});
+    pieces_.push_back({piece, k, open_.delta, detour_within(step, start, end), is_moving, repeats});
     open_.append(Pose(piece.delta.data()), piece.covariance);
     if (!measured || !open_bridged_.covariance.isZero(0.0))
       open_bridged_.append(Pose(piece.delta.data()), measured ? Matrix3::Zero() : piece.covariance);
