@@ -27,9 +27,9 @@ LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""
 
 ESTIMATOR = """
-    times sensors store recovery standstill optimization graph formation calibration expansion tracking life_cycle
-    admission fixes silence follower checkpoint removal evidence jumps calibrating following parting search neighborhood
-    saved pipeline checkpoint_cache arrivals output maneuvers updates
+    times sensors store events recovery standstill optimization graph formation calibration expansion tracking
+    life_cycle world_frame admission fixes silence follower checkpoint trace removal evidence jumps calibrating
+    following parting search neighborhood saved pipeline checkpoint_cache arrivals output maneuvers updates
 """.split()  # noqa: SIM905
 """The same order among the packages and modules of the estimator."""
 

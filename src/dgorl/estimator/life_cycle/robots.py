@@ -166,8 +166,8 @@ class Robots:
         """
         changed: dict[tuple[Evidence, State], list[SegmentKey]] = {}
         for key, record in sorted(records.items()):
-            if record.state is not self[key].state:
-                cause = evidence or _CAUSES[self[key].state, record.state]
+            cause = evidence or _CAUSES.get((self[key].state, record.state))
+            if cause is not None and record.state is not self[key].state:
                 changed.setdefault((cause, record.state), []).append(key)
         for (cause, state), keys in changed.items():
             report(EventKind.TRANSITION, keys, cause, state)
