@@ -195,7 +195,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     outages: dict[SensorFault, float] = {}
     events: list[Event] = []
     for tick in ticks:
-        events += tick.events
+        events += getattr(tick, "events", ())  # A program's own kind of update need not have any.
         outages.update(outages_in(tick))
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
