@@ -33,10 +33,10 @@ def test_everything_is_written(results: Path) -> None:
         assert f"figures/error_{ego}.png" in written
         for peer in {"r1", "r2", "r3", "world"} - {ego}:
             assert {f"relative/{ego}/{peer}{end}" for end in (".csv", ".tum", ".truth.tum")} <= written
-    assert {"summary.json", "formation.csv", "figures/trajectories.png"} <= written
+    assert {"summary.json", "events.csv", "formation.csv", "figures/trajectories.png"} <= written
     assert {"calibration.csv", "figures/calibration.png"} <= written
     assert {"report.html", "links.csv", "team_frame.csv"} <= written
-    assert len(written) == 8 + 3 + 3 * 3 * 3
+    assert len(written) == 9 + 3 + 3 * 3 * 3
 
 
 def test_table_and_summary_agree(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
