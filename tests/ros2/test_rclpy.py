@@ -157,8 +157,9 @@ def test_sensors_are_received_behind_a_discovery_server(
 
         lines = {
             line["type"]: line
-            for line in inbox.until(lambda received: len({m["type"] for m in received}) == 3, publish)
+            for line in inbox.until(lambda received: len({m["type"] for m in received}) == 4, publish)
         }
+    assert lines.keys() == {"displacement", "odometry_pose", "yaw_rate", "range"}
     assert lines["displacement"]["dx"] / (
         lines["displacement"]["end"] - lines["displacement"]["start"]
     ) == pytest.approx(0.5, rel=0.01)
