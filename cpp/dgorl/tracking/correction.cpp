@@ -51,7 +51,7 @@ double parked_time(const Mixture& mixture, const Observation& z, const TrackedLi
 
 // One meaning of a measurement under one hypothesis, its parent.
 struct Branch {
-  enum Kind { kContinues, kSteps, kBegins, kClutterSteps, kOutlier } kind;
+  enum Kind { kContinues, kSteps, kBegins, kOutlier } kind;
   std::size_t parent;
   double weight;
   bool is_blocked = false;
@@ -389,23 +389,7 @@ class Correction {
       // An obstacle between parked robots can stay for any time.
       if (!is_parked()) stays -= jumps + link.is_blocked * switches;
     }
-    if (can_clutter_step(h)) {
-      Branch steps = continues;
-      steps.kind = Branch::kClutterSteps;
-      steps.error_variance += square(kExcessSigma);
-      const double probability = -stays * std::expm1(-std::min(gap_, kLongestCounted) / kStandingTime);
-      out.push_back(weigh(steps, probability, shared));
-      stays -= probability;
-    }
     out.push_back(weigh(continues, stays, shared));
-  }
-
-  // In clutter, a link that counts as clear has an excess too. It may have grown too slowly to show, and then
-  // end at once, as at a door. Steps go both ways, because drops alone would wear down the mean excess.
-  bool can_clutter_step(const Hypothesis& h) const {
-    const bool has_states = state_ != kNoState && mixture_.links[number_].offset != kNoState;
-    const bool is_clear = model_.can_be_blocked && !h.links[number_].is_blocked;
-    return h.choices.is_cluttered && has_states && is_clear && !is_parked();
   }
 
   // Wrong poses drift with time, so an innovation counts by the time that it covers. Measurements that a
@@ -440,9 +424,6 @@ class Correction {
       (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
     } else if (b.kind == Branch::kSteps) {
       set_error(h, 1.0, square(statistics_.partial_jump_sigma_m));
-    } else if (b.kind == Branch::kClutterSteps) {
-      const int offset = mixture_.links[number_].offset;
-      h.gaussian.add_covariance(offset, offset, square(kExcessSigma));
     } else {
       count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -clipping, clipping), 1.0);
     }
@@ -470,7 +451,6 @@ class Correction {
     const double* of_parent = parents_[b.parent].gain;
     for (int k = 0; k < h.gaussian.size(); ++k)
       cross[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : of_parent[k];
-    if (b.kind == Branch::kClutterSteps) cross[mixture_.links[number_].offset] += square(kExcessSigma);
     return {cross, b.innovation, b.variance};
   }
 
