@@ -118,7 +118,7 @@ class Report {
     $("contacts-note").title = GRAPH_TERMS.rank;
     $("contacts-section").hidden = !checkpoints.length;
     $("events-section").hidden = !this.data.events.length;
-    $("innovations-section").hidden = !this.data.innovations.length;
+    if (!this.data.innovations.length) $("innovations-section").remove();
     $("links-section").hidden = !this.linkStates.length;
     $("calibration-section").hidden = !this.parameters.length;
     $("obstacle-note").textContent = this.data.obstacle_note;
