@@ -17,7 +17,7 @@ namespace dgorl {
 #define DGORL_OBSTACLE_STATISTICS(X) \
   X(excess_m) X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) X(learning_sigma_m) \
   X(clear_length_m) X(spacing_m) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
-  X(largest_count) X(longest_searched_run) X(trail_length_m) X(matching_travel_m) X(contact_cost) \
+  X(largest_count) X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \
   X(map_failure_share) X(map_failure_samples) X(map_failure_memory_m)
 // clang-format on
 

@@ -7,8 +7,8 @@
 namespace dgorl {
 namespace {
 
-constexpr double kCertainlyFree = 0.999;  // A trail with this likelihood corrects nothing.
-// A step with more unmeasured motion than this variance [m^2, rad^2] leaves the shape of a trail unknown.
+constexpr double kCertainlyFree = 0.999;  // A path with this likelihood corrects nothing.
+// A step with more unmeasured motion than this variance [m^2, rad^2] leaves the shape of a path unknown.
 constexpr double kLargestBridged = 0.01;
 
 const Site* find_site(const Mixture& mixture) {
@@ -33,12 +33,12 @@ LinearForm world_error_along(const Mixture& mixture, const Hypothesis& h, int me
   return row;
 }
 
-// Returns the covariance of the pose of a member's trail on the map.
-Matrix3 trail_covariance(const Mixture& mixture, const Hypothesis& h, int member,
-                         const ObstacleStatistics& statistics) {
+// Returns the covariance of the pose of a member's path on the map.
+Matrix3 path_covariance(const Mixture& mixture, const Hypothesis& h, int member,
+                        const ObstacleStatistics& statistics) {
   std::array<LinearForm, 3> axes;
   for (int k = 0; k < 3; ++k) axes[k] = world_error_along(mixture, h, member, Vector3::Unit(k));
-  const Vector3 blur(statistics.blur_m, statistics.blur_m, statistics.blur_m / statistics.trail_length_m);
+  const Vector3 blur(statistics.blur_m, statistics.blur_m, statistics.blur_m / statistics.matched_length_m);
   Matrix3 out = blur.cwiseAbs2().asDiagonal();
   for (int a = 0; a < 3; ++a)
     for (int b = 0; b < 3; ++b) out(a, b) += h.gaussian.covariance(axes[a], axes[b]);
@@ -47,7 +47,7 @@ Matrix3 trail_covariance(const Mixture& mixture, const Hypothesis& h, int member
 
 // The principal axes of a match are uncorrelated before and after it, so each is corrected by itself.
 void adopt_moments(const Mixture& mixture, Hypothesis& h, int member, const Matrix3& root,
-                   const TrailMatch& match) {
+                   const PathMatch& match) {
   Eigen::SelfAdjointEigenSolver<Matrix3> axes(match.covariance);
   const Matrix3 directions = root.inverse().transpose() * axes.eigenvectors();
   const Vector3 shifts = axes.eigenvectors().transpose() * match.mean;
@@ -76,13 +76,13 @@ double estimate_map_failure(const Mixture& mixture, const ObstacleStatistics& st
 
 }  // namespace
 
-void extend_trail(Mixture& mixture, int member, const OdometryStep& step, const Vector3& motion) {
+void extend_recent_path(Mixture& mixture, int member, const OdometryStep& step, const Vector3& motion) {
   const Site* site = find_site(mixture);
   if (site == nullptr || step.duration == 0.0) return;
   MapMatching& matching = mixture.members[member].odometry_record.matching;
   const bool is_rolling = mixture.best().choices.wheels_of(member) == Wheels::kRolling;
-  if (!is_rolling || step.sum.bridged.trace() > kLargestBridged) matching.trail = {};
-  matching.trail.extend(Pose(motion.data()), site->statistics.trail_length_m);
+  if (!is_rolling || step.sum.bridged.trace() > kLargestBridged) matching.path = {};
+  matching.path.extend(Pose(motion.data()), site->statistics.matched_length_m);
   matching.travel += motion.head<2>().norm();
 }
 
@@ -93,15 +93,15 @@ void keep_in_free_space(Mixture& mixture, int member) {
   MapMatching& matching = mixture.members[member].odometry_record.matching;
   if (matching.travel < statistics.matching_travel_m) return;
   matching.travel = 0.0;
-  const std::vector<Vector2> points = matching.trail.points();
+  const std::vector<Vector2> points = matching.path.points();
   const double map_failure = estimate_map_failure(mixture, statistics);
   const double best = mixture.best().weight;
   double total = 0.0;
   double failed = 0.0;
   for (Hypothesis& h : mixture.hypotheses) {
-    const Matrix3 covariance = trail_covariance(mixture, h, member, statistics);
+    const Matrix3 covariance = path_covariance(mixture, h, member, statistics);
     const Matrix3 root = covariance.llt().matrixL();
-    const TrailMatch match = match_trail(*site, points, mixture.graph_pose(h, member), root, map_failure);
+    const PathMatch match = match_path(*site, points, mixture.graph_pose(h, member), root, map_failure);
     h.weight += std::log(match.likelihood);
     total += std::exp(h.weight - best);
     failed += std::exp(h.weight - best) * match.map_failure;

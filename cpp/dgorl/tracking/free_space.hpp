@@ -1,7 +1,7 @@
-// Keeps the world poses in the free space of a site map, by the trails of obstacles/trail.hpp.
+// Keeps the world poses in the free space of a site map, by the paths of obstacles/map_matching.hpp.
 //
-// Each hypothesis is weighed by the fit of a trail, and takes the moments of the poses that fit. This is
-// assumed density filtering. The team learns how often its trails contradict the map, so that a wrong map
+// Each hypothesis is weighed by the fit of a path, and takes the moments of the poses that fit. This is
+// assumed density filtering. The team learns how often its paths contradict the map, so that a wrong map
 // loses its effect.
 #pragma once
 
@@ -9,10 +9,10 @@
 
 namespace dgorl {
 
-// Appends a step to a member's trail. `motion` is that step under the best hypothesis.
-void extend_trail(Mixture& mixture, int member, const OdometryStep& step, const Vector3& motion);
+// Appends a step to a member's path. `motion` is that step under the best hypothesis.
+void extend_recent_path(Mixture& mixture, int member, const OdometryStep& step, const Vector3& motion);
 
-// Corrects the mixture with a member's trail, if that has grown enough since the last time.
+// Corrects the mixture with a member's path, if that has grown enough since the last time.
 void keep_in_free_space(Mixture& mixture, int member);
 
 }  // namespace dgorl

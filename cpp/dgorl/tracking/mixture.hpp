@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "dgorl/faults/link_test.hpp"
-#include "dgorl/obstacles/trail.hpp"
+#include "dgorl/obstacles/map_matching.hpp"
 #include "dgorl/tracking/gaussian.hpp"
 #include "dgorl/tracking/model.hpp"
 #include "dgorl/tracking/state_layout.hpp"
@@ -20,7 +20,7 @@ namespace dgorl {
 
 // What the site map has shown about one member's path. See free_space.hpp.
 struct MapMatching {
-  Trail trail = {};
+  RecentPath path = {};
   double travel = 0.0;    // since the last match [m]
   double count = 0.0;     // of its recent matches
   double failures = 0.0;  // in how many of them the map has not held

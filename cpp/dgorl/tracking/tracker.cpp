@@ -79,7 +79,7 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
     const std::vector<Vector3> motions = predict(mixture, steps);
     for (int k = 0; k < mixture.size(); ++k) {
       moved[k] = moved[k] * Pose(motions[k].data());
-      extend_trail(mixture, k, steps[k], motions[k]);
+      extend_recent_path(mixture, k, steps[k], motions[k]);
     }
     extend_paths(mixture, at_keyframe);
   }

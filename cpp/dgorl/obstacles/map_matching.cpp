@@ -1,4 +1,4 @@
-#include "dgorl/obstacles/trail.hpp"
+#include "dgorl/obstacles/map_matching.hpp"
 
 #include <Eigen/Cholesky>
 #include <Eigen/LU>
@@ -9,9 +9,9 @@ namespace dgorl {
 namespace {
 
 // Points lie this far apart [m], and keep this clearance. They thus miss no wall, however thin it is.
-constexpr double kTrailSpacing = 0.1;
+constexpr double kPathSpacing = 0.1;
 constexpr int kPointsPerContact = 10;  // Each meter inside an obstacle is a further contact.
-constexpr int kMostContacts = 3;       // With so many, only a failure of the map explains a trail.
+constexpr int kMostContacts = 3;       // With so many, only a failure of the map explains a path.
 
 // The samples of a pose's error follow Student's distribution, because a misled tracker is overconfident.
 constexpr int kSamplePairs = 128;
@@ -30,7 +30,7 @@ double halton(int index, int base) {
   return index == 0 ? 0.0 : (index % base + halton(index / base, base)) / base;
 }
 
-// Returns samples with exactly the prior's moments. A trail that meets no obstacle then changes nothing.
+// Returns samples with exactly the prior's moments. A path that meets no obstacle then changes nothing.
 std::vector<PoseSample> draw_pose_samples() {
   std::vector<PoseSample> samples;
   double total = 0.0;
@@ -60,7 +60,7 @@ int count_contacts(const ObstacleGrid& map, const Pose& pose, const std::vector<
   const double size = static_cast<double>(points.size());
   int contacts = 0;
   for (std::size_t k = 0; k < points.size() && contacts < kMostContacts;) {
-    const double free_points = map.clearance(pose.transform(points[k])) / kTrailSpacing;
+    const double free_points = map.clearance(pose.transform(points[k])) / kPathSpacing;
     const bool touches = free_points < 1.0;
     contacts += touches;
     k += touches ? kPointsPerContact : static_cast<int>(std::min(free_points, size));
@@ -68,12 +68,12 @@ int count_contacts(const ObstacleGrid& map, const Pose& pose, const std::vector<
   return contacts;
 }
 
-// How far a trail can move without touching an obstacle. This spares most samples their walk along it.
+// How far a path can move without touching an obstacle. This spares most samples their walk along it.
 class Leeway {
  public:
   Leeway(const ObstacleGrid& map, const Pose& pose, const std::vector<Vector2>& points) {
     for (const Vector2& point : points) {
-      room_ = std::min(room_, map.clearance(pose.transform(point)) - kTrailSpacing);
+      room_ = std::min(room_, map.clearance(pose.transform(point)) - kPathSpacing);
       reach_ = std::max(reach_, point.norm());
     }
   }
@@ -89,23 +89,23 @@ class Leeway {
 
 }  // namespace
 
-void Trail::extend(const Pose& motion, double length) {
+void RecentPath::extend(const Pose& motion, double length) {
   end_ = end_ * motion;
   if (points_.empty() || !(motion.position().norm() < length)) points_ = {end_.position()};
-  while ((end_.position() - points_.back()).norm() > kTrailSpacing)
-    points_.push_back(points_.back() + kTrailSpacing * (end_.position() - points_.back()).normalized());
-  const auto most = static_cast<std::ptrdiff_t>(length / kTrailSpacing);
+  while ((end_.position() - points_.back()).norm() > kPathSpacing)
+    points_.push_back(points_.back() + kPathSpacing * (end_.position() - points_.back()).normalized());
+  const auto most = static_cast<std::ptrdiff_t>(length / kPathSpacing);
   if (points_.end() - points_.begin() > most) points_.erase(points_.begin(), points_.end() - most);
 }
 
-std::vector<Vector2> Trail::points() const {
+std::vector<Vector2> RecentPath::points() const {
   std::vector<Vector2> out;
   for (const Vector2& point : points_) out.push_back(end_.unrotate(point - end_.position()));
   return out;
 }
 
-TrailMatch match_trail(const Site& site, const std::vector<Vector2>& points, const Vector3& mean,
-                       const Matrix3& root, double map_failure) {
+PathMatch match_path(const Site& site, const std::vector<Vector2>& points, const Vector3& mean,
+                     const Matrix3& root, double map_failure) {
   static const std::vector<PoseSample> samples = draw_pose_samples();
   const Leeway leeway(*site.map, Pose(mean.data()), points);
   std::array<double, kMostContacts + 1> fits = {};
