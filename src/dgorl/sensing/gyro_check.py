@@ -20,6 +20,8 @@ from statistics import median
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
+from msgspec.structs import replace as revise
 from numpy.typing import NDArray
 
 from dgorl.configuration import Motion
@@ -102,7 +104,7 @@ class Context:
         return any(abs(ratio / sound - 1) < tolerance for sound in (1.0, self.presumed_scale))
 
 
-class Window(NamedTuple):
+class Window(Struct, frozen=True):
     """The motion from ``start`` to ``end`` in seconds.
 
     ``chord`` is the displacement along the mean heading as x + iy in meters. ``wheels`` is the turn that the odometry
@@ -121,14 +123,22 @@ class Window(NamedTuple):
     def joined(self, later: Window) -> Window:
         """Return the motion of this window and the next one together."""
         gyro = None if self.gyro is None or later.gyro is None else self.gyro + later.gyro
-        sums = self.chord + later.chord, self.wheels + later.wheels, gyro, self.used + later.used
-        return Window(self.start, later.end, *sums, self.presumed_scale)
+        chord = self.chord + later.chord
+        wheels = self.wheels + later.wheels
+        return Window(self.start, later.end, chord, wheels, gyro, self.used + later.used, self.presumed_scale)
+
+    def shows_scale(self, least_rad: float) -> bool:
+        """Return whether the gyro has measured a real turn of the wheels by more than an angle, without sliding."""
+        turn = abs(self.wheels)
+        if self.gyro is None or turn <= least_rad or turn <= CHECK.veer_rad_m * abs(self.chord):
+            return False
+        return abs(self.chord * self.wheels) <= CHECK.grip_m_s2 * (self.end - self.start) ** 2
 
     def at_scale(self, scale: float) -> Window:
         """Return the window as it is with the gyro multiplied by ``scale``, or without the gyro if that is 0."""
         if scale and self.gyro is not None:
-            return self._replace(used=scale * self.gyro)
-        return self._replace(used=self.presumed_scale * self.wheels)
+            return revise(self, used=scale * self.gyro)
+        return revise(self, used=self.presumed_scale * self.wheels)
 
 
 class GyroCheck(NamedTuple):
@@ -158,6 +168,8 @@ class GyroCheck(NamedTuple):
         ``is_noisy`` says that the gyro's values still scatter, as those of a live sensor do.
         """
         check = self._replace(windows=(*self.windows[1 - CHECK.most_windows :], window))
+        if not window.shows_scale(CHECK.least_window_rad):
+            return check
         recent = _turning(check.windows, CHECK.recent_turn)
         ratio = _ratio(recent)
         if ratio is None or recent[-1] is not window:
@@ -197,7 +209,7 @@ class GyroCheck(NamedTuple):
             return self
         first, last = resting[0].start, resting[-1].end
         windows = [w for w in self.windows if w.start >= first]
-        standing = [w._replace(chord=0j) if w.end <= last else w for w in windows]
+        standing = [revise(w, chord=0j) if w.end <= last else w for w in windows]
         check = self._replace(asked_at=self.windows[-1].end)
         if not check._ask(robot, context, [standing, windows, [w.at_scale(0.0) for w in windows]])[1][:2].all():
             return check
@@ -296,9 +308,7 @@ def _turning(windows: Sequence[Window], enough: tuple[int, float]) -> list[Windo
     noise = min(CHECK.noise_factor * median(changes or [0.0]), CHECK.largest_noise_rad)
     least = max(CHECK.least_window_rad, noise)
     for window in reversed(windows):
-        has_grip = abs(window.chord * window.wheels) <= CHECK.grip_m_s2 * (window.end - window.start) ** 2
-        is_turn = abs(window.wheels) > max(least, CHECK.veer_rad_m * abs(window.chord))
-        if window.gyro is not None and is_turn and has_grip:
+        if window.shows_scale(least):
             found.append(window)
             total += abs(window.wheels)
             if len(found) >= enough[0] and total >= enough[1]:

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from math import inf
-from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import astuple
 
 
 @dataclass(frozen=True)
@@ -30,7 +32,7 @@ class _Tuning:
 _TUNING = _Tuning()
 
 
-class Variation(NamedTuple):
+class Variation(Struct, frozen=True):
     """How a sensor's value changes between samples. Repeated values are not counted, so they cannot distort this.
 
     ``resolution`` is the smallest change, and ``smallest_changes`` counts the changes of about that size.
@@ -62,7 +64,7 @@ class Variation(NamedTuple):
         return max(self.smallest_changes / self.changes, _TUNING.least_repeat_probability)
 
 
-class Run(NamedTuple):
+class Run(Struct, frozen=True):
     """Consecutive samples with one ``value``, from ``since`` to ``until`` seconds.
 
     ``repeats`` counts the samples after the first, except for copies with the same timestamp. ``change`` is the step
@@ -87,8 +89,8 @@ def follow(
 
     Several series of one kind of sensor may share a variation. Runs that end after a repeat are appended to ``ended``.
     """
-    value, since, until, repeats, change = run
-    changes, reversals, resolution, smallest_changes = variation
+    value, since, until, repeats, change = astuple(run)
+    changes, reversals, resolution, smallest_changes = astuple(variation)
     for stamp, new in samples:
         if new == value:
             repeats += stamp != until

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import replace as revise
 
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.repeats import Run, Variation, follow
@@ -32,7 +34,7 @@ class _Tuning:
 _TUNING = _Tuning()
 
 
-class GyroRun(NamedTuple):
+class GyroRun(Struct, frozen=True):
     """The latest run of equal gyro samples, and how it compares with the wheels.
 
     ``excess`` is the turn in radians that the wheels reported beyond the gyro's during the run. ``variation`` and
@@ -63,14 +65,19 @@ class GyroRun(NamedTuple):
     @property
     def is_suspect(self) -> bool:
         """Whether the gyro repeats a value although that is not its habit."""
+        if not self.equal.repeats:
+            return False
         is_silent = not self.changes and abs(self.equal.value or 0.0) < _TUNING.largest_bias
-        return self.equal.repeats > 0 and (is_silent or self.changes >= _TUNING.least_changes)
+        return is_silent or self.changes >= _TUNING.least_changes
 
     def extended(self, samples: Sequence[tuple[float, float]]) -> GyroRun:
         """Return the run after further samples, which are (timestamp, value) pairs in the order of time."""
         equal, variation = follow(self.equal, self.variation, samples)
-        peak = max([self.peak, *(abs(value) for _, value in samples)])
-        if variation.changes > self.changes:
+        peak = self.peak
+        for _, value in samples:
+            if abs(value) > peak:
+                peak = abs(value)
+        if variation.changes > self.variation.changes:
             return GyroRun(equal, variation, peak=peak)
         return GyroRun(equal, variation, self.excess, self.is_stuck, peak)
 
@@ -84,7 +91,7 @@ class GyroRun(NamedTuple):
             disagrees = abs(excess) > allowed and abs(wheel_rate - gyro_rate) > _TUNING.least_rate_error
             excess = excess if disagrees or self.is_stuck else max(min(excess, allowed), -allowed)
         is_long = self.equal.repeats >= _TUNING.least_repeats and end - self.since >= _TUNING.shortest_run_s
-        return self._replace(excess=excess, is_stuck=self.is_stuck or (disagrees and is_long))
+        return revise(self, excess=excess, is_stuck=self.is_stuck or (disagrees and is_long))
 
     def fault(self, robot: str, since: float) -> SensorFault:
         """Describe a stuck run as a fault that first occurred at ``since`` seconds."""

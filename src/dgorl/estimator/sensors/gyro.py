@@ -12,9 +12,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from itertools import accumulate
 from math import inf, pi, remainder, tau
-from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import astuple
 from msgspec.structs import replace as revise
 
 from dgorl.configuration import Configuration, Motion
@@ -65,6 +65,7 @@ class GyroModel:
 
 
 GYRO = GyroModel()
+_NO_SAMPLE = (-inf, 0.0)
 
 PARAMETERS = {
     "gyro_scale": ParameterModel(odds=10.0),
@@ -73,7 +74,7 @@ PARAMETERS = {
 }
 
 
-class Undisturbed(NamedTuple):
+class Undisturbed(Struct, frozen=True):
     """The values of a ``GyroState`` before a rotation at a reported standstill, and the seconds driven since then."""
 
     bias: float
@@ -87,7 +88,7 @@ class GyroState(Struct, frozen=True):
     """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the odometry's.
 
     ``measured`` and ``reported`` are the sums of the heading changes according to the gyro and to the odometry,
-    weighted by the gyro's turn rate. Times are in seconds. It is a struct, because each step copies it several times.
+    weighted by the gyro's turn rate. Times are in seconds. It and its parts are structs, which copy quickly.
     """
 
     bias: float = 0.0
@@ -127,7 +128,7 @@ class GyroState(Struct, frozen=True):
         """Return the state without what was learned while the robot may have been carried."""
         if self.undisturbed is None:
             return self
-        bias, variance, measured, reported, _ = self.undisturbed
+        bias, variance, measured, reported, _ = astuple(self.undisturbed)
         state = revise(self, bias=bias, variance=variance, measured=measured, reported=reported, coasted_s=0.0)
         return revise(state, undisturbed=None, window=None, check=self.check._replace(windows=()))
 
@@ -213,15 +214,20 @@ def fuse_odometry(
         state = revise(state, variance=GYRO.turn_on_bias**2)  # The gyro was switched off too.
     if state.breaks:
         odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
-    raw = None if odometry.gyro_aided else _mean_rate(samples, start, end)
-    if raw is None and (odometry.gyro_aided or state.first == inf):
+    if odometry.gyro_aided:
+        return odometry, state
+    first = bisect_left(samples, (start,))
+    own = samples[first : bisect_left(samples, (end,), first)]
+    raw = _mean_rate(samples[first - 1] if first else _NO_SAMPLE, own, start, end)
+    if raw is None and state.first == inf:
         return odometry, state
     if state.first == inf:
         state = revise(state, rested_at=inf)
-    state = revise(state, variance=state.variance + GYRO.bias_walk**2 * (end - start), first=min(state.first, start))
+    if start < state.first:
+        state = revise(state, first=start)
+    state = revise(state, variance=state.variance + GYRO.bias_walk**2 * (end - start))
     rate, missed = None, 0.0
     if raw is not None:
-        own = samples[bisect_left(samples, (start,)) : bisect_left(samples, (end,))]
         state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context)
         if not state.run.is_stuck:
             state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
@@ -261,7 +267,7 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
     duration, before = odometry.end - odometry.start, state.undisturbed
     if not is_parked(odometry, GYRO.stationary_speed):
         if before is not None:
-            before = before._replace(driven_s=before.driven_s + duration)
+            before = revise(before, driven_s=before.driven_s + duration)
             state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
         return revise(state, coasted_s=0.0) if state.coasted_s else state, rate
     variance = state.variance + GYRO.noise_density**2 / duration
@@ -270,7 +276,7 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
         bias, rested_at = state.bias + gain * rate, min(state.rested_at, odometry.end)
         return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
     before = before or Undisturbed(state.bias, state.variance, state.measured, state.reported)
-    state = revise(state, undisturbed=before._replace(driven_s=0.0))
+    state = revise(state, undisturbed=revise(before, driven_s=0.0))
     # Odometry that has never reported a turn may not measure turns at all.
     may_be_bias = abs(rate) < GYRO.largest_bias and (state.rested_at == inf or state.reported != 0)
     if may_be_bias and state.coasted_s >= GYRO.coasting_s:
@@ -370,15 +376,22 @@ def _chord(odometry: Movement) -> complex:
     return complex(odometry.dx, odometry.dy) * cmath.exp(-0.5j * _turn(odometry))
 
 
-def _mean_rate(samples: list[tuple[float, float]], start: float, end: float) -> float | None:
-    """Return the mean yaw rate over an interval, or None if the samples cover less than half of it."""
-    first, last = max(bisect_right(samples, (start,)) - 1, 0), bisect_right(samples, (end,))
+def _mean_rate(before: tuple[float, float], own: list[tuple[float, float]], start: float, end: float) -> float | None:
+    """Return the mean yaw rate over an interval, or None if the samples cover less than half of it.
+
+    The sample ``before`` the interval holds until the first of its ``own``.
+    """
     angle = covered = 0.0
-    for index in range(first, last):
-        stamp, rate = samples[index]
-        until = min(samples[index + 1][0] if index + 1 < last else end, stamp + GYRO.hold_s)
-        held = max(until - max(stamp, start), 0.0)
-        angle, covered = angle + rate * held, covered + held
+    stamp, rate = before
+    since = start
+    for following, next_rate in (*own, (end, 0.0)):
+        expiry = stamp + GYRO.hold_s
+        until = following if following < expiry else expiry
+        if until > since:
+            angle += rate * (until - since)
+            covered += until - since
+        since = stamp = following
+        rate = next_rate
     return angle / covered if covered >= (end - start) / 2 else None
 
 

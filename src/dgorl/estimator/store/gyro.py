@@ -6,7 +6,10 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf, isnan, nextafter
+from operator import attrgetter
 from typing import Any, NamedTuple
+
+from msgspec import Struct
 
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GYRO, GyroState, fuse_odometry
@@ -16,9 +19,10 @@ from dgorl.sensing.gyro_check import CHECK, Context
 from dgorl.sensing.trajectory import Distance
 
 _Key = tuple[float, ...]
+_UNSTATED = (inf,) * 6
 
 
-class _Fused(NamedTuple):
+class _Fused(Struct, frozen=True):
     """One odometry measurement before and after fusion, and the gyro state after it."""
 
     key: _Key
@@ -56,6 +60,8 @@ class GyroRecord:
         """Return whether this measurement was added before."""
         if isinstance(measurement, YawRate):
             sample = measurement.stamp, measurement.yaw_rate
+            if not self._samples or sample > self._samples[-1]:
+                return False
             index = bisect_left(self._samples, sample)
             return self._samples[index : index + 1] == [sample]
         index = self._index(_key(measurement))
@@ -63,12 +69,14 @@ class GyroRecord:
 
     def add(self, odometry: Iterable[Movement], yaw_rates: Sequence[YawRate]) -> None:
         """Store new measurements. Call :meth:`revise` once those of all robots are stored."""
-        self._samples += ((sample.stamp, sample.yaw_rate) for sample in yaw_rates)
-        self._samples.sort()
         new = {_key(row): row for row in odometry}
         first = self._index(min(new)) if new else len(self._rows)
         if yaw_rates:
-            first = min(first, self._first_ending_after(min(sample.stamp for sample in yaw_rates)))
+            samples = [(sample.stamp, sample.yaw_rate) for sample in yaw_rates]
+            earliest = min(samples)
+            index = bisect_left(self._samples, earliest)
+            self._samples[index:] = sorted(self._samples[index:] + samples)
+            first = min(first, self._first_ending_after(earliest[0]))
         self._reopen(first, new)
 
     def revise(self, team_changed: float) -> Revision:
@@ -80,16 +88,27 @@ class GyroRecord:
         if team_changed + CHECK.witness_delay_s <= self.state.check.asked_at:
             asked = team_changed + CHECK.witness_delay_s
             self._reopen(bisect_left(self._rows, asked, key=lambda row: row.state.check.asked_at), {})
-        first, is_revised = len(self._rows), False
+        fresh = []
+        is_revised = False
+        state = self.state
+        samples = self._samples_from(min(self._open)[0]) if self._open else []
         for key, raw in sorted(self._open.items()):
-            self._rows.append(_Fused(key, raw, *fuse_odometry(raw, self._samples, self.state, self._context)))
-            is_revised |= self._outdated.get(key, self._rows[-1].fused) != self._rows[-1].fused
-        fresh = [row for row in self._rows[first:] if self._outdated.get(row.key) != row.fused]
+            fused, state = fuse_odometry(raw, samples, state, self._context)
+            row = _Fused(key, raw, fused, state)
+            self._rows.append(row)
+            earlier = self._outdated.get(key) if self._outdated else None
+            if earlier is None or earlier != fused:
+                fresh.append(row)
+                is_revised |= earlier is not None
         self._open, self._outdated = {}, {}
         if not is_revised:
             return Revision(inf, [row.fused for row in fresh])
         since = nextafter(min(row.raw.end for row in fresh), -inf)
         return Revision(since, [row.fused for row in self._rows if row.raw.end > since])
+
+    def _samples_from(self, start: float) -> list[tuple[float, float]]:
+        """Return the samples that hold from a time in seconds on. They are far quicker to search than all."""
+        return self._samples[max(bisect_left(self._samples, (start,)) - 1, 0) :]
 
     def _reopen(self, first: int, new: Mapping[_Key, Movement]) -> None:
         """Queue the rows from the index ``first`` on, and the ``new`` ones, for fusion."""
@@ -119,7 +138,7 @@ class GyroRecord:
         del self._samples[bisect_right(self._samples, (since, inf)) :]
 
     def _index(self, key: _Key) -> int:
-        return bisect_left(self._rows, key, key=lambda row: row.key)
+        return bisect_left(self._rows, key, key=attrgetter("key"))
 
     def _first_ending_after(self, stamp: float) -> int:
         index = self._index((stamp,))
@@ -155,4 +174,6 @@ class StoredData:
 
 
 def _key(odometry: Movement) -> _Key:
-    return tuple(inf if isnan(value) else value for value in odometry_row(odometry))
+    """Return the row by which odometry sorts. An unstated covariance is infinite, because NaN has no order."""
+    row = odometry_row(odometry)
+    return row[: -len(_UNSTATED)] + _UNSTATED if isnan(row[-1]) else row
