@@ -155,14 +155,23 @@ def gc_paused() -> Iterator[None]:
             gc.enable()
 
 
+_OBJECTS_PER_COLLECTION = 50_000
+
+
 @contextmanager
 def gc_frozen() -> Iterator[None]:
-    """Hide all present objects from the garbage collector, which would scan a log's measurements again and again."""
+    """Hide all present objects from the garbage collector, which would scan a log's measurements again and again.
+
+    It also runs less often, because a replay makes many lasting results and hardly any cycles.
+    """
     was_frozen = gc.get_freeze_count() > 0
+    thresholds = gc.get_threshold()
     gc.freeze()
+    gc.set_threshold(_OBJECTS_PER_COLLECTION)
     try:
         yield
     finally:
+        gc.set_threshold(*thresholds)
         if not was_frozen:
             gc.unfreeze()
 
