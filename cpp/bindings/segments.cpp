@@ -183,6 +183,7 @@ void bind_segments(nb::module_& m) {
           "stamp"_a);
   m.def("odometry", &odometry, "segments"_a, "first"_a, "last"_a, "calibration"_a = nb::none(),
         "noise"_a = nb::none(), "accidents"_a = nb::tuple());
+  m.attr("OUTAGE_S") = kOutage;
   m.attr("PARKED_SPEED") = kParkedSpeed;
   m.attr("TURN_RADIUS_M") = kTurnRadius;
   m.def("parked_steps", &parked_steps, "delta"_a);

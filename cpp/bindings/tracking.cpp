@@ -293,6 +293,12 @@ std::vector<double> aside_since(const Run& run) {
   return out;
 }
 
+std::vector<double> fault_evidence(const Run& run) {
+  std::vector<double> out;
+  for (const Aside& each : run.track->aside) out.push_back(each.evidence);
+  return out;
+}
+
 std::vector<std::array<int, 3>> jumps_of(const Run& run) {
   std::vector<std::array<int, 3>> out;
   const Eigen::MatrixXi& jumps = run.track->jumps;
@@ -425,6 +431,7 @@ void bind_tracking(nb::module_& m) {
       .def("accidents", &accidents_in)
       .def("stall_probabilities", &stall_probabilities)
       .def("unconfirmed", &unconfirmed_members)
+      .def("fault_evidence", &fault_evidence)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)
       .def("join", &join, "model"_a, "component"_a, "roles"_a, "poses"_a, "covariance"_a, "continued"_a,

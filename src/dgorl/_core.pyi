@@ -18,6 +18,8 @@ _Array = NDArray[np.float64]
 _Indices = NDArray[np.int64]
 _Reason = Literal["converged", "stalled", "max_iterations", "failed"]
 
+OUTAGE_S: float
+"""A longer odometry measurement bridges an outage, so its covariance says nothing about the robot's other ones."""
 PARKED_SPEED: float
 TURN_RADIUS_M: float
 """A motion is a standstill if its travel, with a turn counted at this radius, is slower than that speed in m/s."""
@@ -747,6 +749,8 @@ class TrackerRun:
         """Return for each member the probability that it is stalled."""
     def unconfirmed(self) -> list[int]:
         """Return the members that are switched off, or whose pose no measurements have confirmed since then."""
+    def fault_evidence(self) -> list[float]:
+        """Return for each member the log likelihood ratio with which this run has blamed it, or 0."""
     def aside_since(self) -> list[float]:
         """Return for each member the time since which it is set aside as faulty, or infinity."""
     def jumps(self) -> list[list[int]]:

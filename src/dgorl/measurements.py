@@ -28,8 +28,6 @@ LARGEST = MAX_COORDINATE_M
 
 LONGEST = 60.0
 """The longest interval of one odometry measurement, in seconds."""
-OUTAGE_S = 5.0
-"""A longer odometry measurement bridges an outage, so its covariance says nothing about the robot's other ones."""
 
 SMALLEST_SIGMA = 1e-6
 """The smallest accepted standard deviation, in meters or radians."""

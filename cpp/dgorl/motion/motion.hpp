@@ -69,6 +69,8 @@ struct OdometryRow {
   bool gyro;             // whether a gyro measured the turn
 };
 
+constexpr double kOutage = 5.0;  // A longer displacement [s] bridges an outage.
+
 // A slower robot [m/s] neither changes the errors of a radio link nor shows its heading.
 constexpr double kParkedSpeed = 0.02;
 constexpr double kTurnRadius = 0.3;  // A turn counts like the travel of a point at this distance [m].

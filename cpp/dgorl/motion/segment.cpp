@@ -47,8 +47,6 @@ bool is_catching_up(const Step& step, const Segment& before, const MotionModel& 
   return false;
 }
 
-// A longer displacement [s] bridges an outage. OUTAGE_S in measurements.py has the same value.
-constexpr double kOutage = 5.0;
 constexpr double kSharingDetour = 20.0;  // About this many measurements share the detour in an outage.
 
 // Returns the standard deviation [m] of a robot's distance from the arc of a step, in a part of its time.

@@ -51,7 +51,7 @@ double parked_time(const Mixture& mixture, const Observation& z, const TrackedLi
 
 // One meaning of a measurement under one hypothesis, its parent.
 struct Branch {
-  enum Kind { kContinues, kSteps, kBegins, kOutlier } kind;
+  enum Kind { kContinues, kSteps, kBegins, kClutterSteps, kOutlier } kind;
   std::size_t parent;
   double weight;
   bool is_blocked = false;
@@ -389,7 +389,25 @@ class Correction {
       // An obstacle between parked robots can stay for any time.
       if (!is_parked()) stays -= jumps + link.is_blocked * switches;
     }
+    if (const double rate = clutter_step_rate(h); rate > 0.0) {
+      Branch steps = continues;
+      steps.kind = Branch::kClutterSteps;
+      steps.error_variance += square(kExcessSigma);
+      const double probability = -stays * std::expm1(-std::min(gap_, kLongestCounted) * rate);
+      out.push_back(weigh(steps, probability, shared));
+      stays -= probability;
+    }
     out.push_back(weigh(continues, stays, shared));
+  }
+
+  // In clutter, a link that counts as clear has an excess too. It may have grown too slowly to show, and then
+  // end at once, as at a door. Steps go both ways, because drops alone would wear down the mean excess.
+  // Returns how often per second that happens, which grows with the room for obstacles on the link.
+  double clutter_step_rate(const Hypothesis& h) const {
+    const bool has_states = state_ != kNoState && mixture_.links[number_].offset != kNoState;
+    const bool is_clear = model_.can_be_blocked && !h.links[number_].is_blocked;
+    if (!h.choices.is_cluttered || !has_states || !is_clear || is_parked()) return 0.0;
+    return statistics_.clutter_steps_per_m_s * std::max(length_ - statistics_.uncluttered_length_m, 0.0);
   }
 
   // Wrong poses drift with time, so an innovation counts by the time that it covers. Measurements that a
@@ -424,6 +442,9 @@ class Correction {
       (state_ == kNoState ? link.error : h.gaussian[state_]) = b.error;
     } else if (b.kind == Branch::kSteps) {
       set_error(h, 1.0, square(statistics_.partial_jump_sigma_m));
+    } else if (b.kind == Branch::kClutterSteps) {
+      const int offset = mixture_.links[number_].offset;
+      h.gaussian.add_covariance(offset, offset, square(kExcessSigma));
     } else {
       count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -clipping, clipping), 1.0);
     }
@@ -437,7 +458,7 @@ class Correction {
     if (state_ == kNoState && b.is_blocked) return;
     KalmanUpdate u = state_ == kNoState ? prepare_stateless_update(h, b) : prepare_plain_update(h, b);
     u.variance += heavy_tail_variance(b, u);
-    u.variance += shared_bend_variance(h, b);
+    u.variance += shared_second_order(h, b);
     inform_fault_test(h, b, u);
     apply(mixture_, h, u.cross, u.innovation, u.variance);
     if (!obstacles_.present.shows_excess) hold_obstacle_excess(h, u);
@@ -451,6 +472,7 @@ class Correction {
     const double* of_parent = parents_[b.parent].gain;
     for (int k = 0; k < h.gaussian.size(); ++k)
       cross[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : of_parent[k];
+    if (b.kind == Branch::kClutterSteps) cross[mixture_.links[number_].offset] += square(kExcessSigma);
     return {cross, b.innovation, b.variance};
   }
 
@@ -480,7 +502,7 @@ class Correction {
 
   // Successive ranges share their second-order term. The weights count it only once, because they would
   // otherwise punish a hypothesis for being wide.
-  double shared_bend_variance(const Hypothesis& h, const Branch& b) const {
+  double shared_second_order(const Hypothesis& h, const Branch& b) const {
     return keeps_error_across() ? (decay(h).run - 1.0) * parents_[b.parent].expected.bend : 0.0;
   }
 

@@ -295,7 +295,7 @@ bool update_suspects(Track& track) {
   for (const int k : select_suspects(blames, is_aside, fault_cost)) {
     Aside& aside = track.aside[k];
     if (now <= aside.detected && aside.since < INFINITY) continue;  // An earlier pass has decided this.
-    aside = {std::min(aside.since, blames[k].onset), now};
+    aside = {std::min(aside.since, blames[k].onset), now, INFINITY, blames[k].evidence};
     is_unchanged = false;
   }
   return is_unchanged;

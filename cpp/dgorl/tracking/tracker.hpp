@@ -9,6 +9,7 @@ namespace dgorl {
 // The time for which a member is set aside as faulty. Its measurements are then tested, but not used.
 struct Aside {
   double since = INFINITY, detected = INFINITY, until = INFINITY;  // It cannot end before it was detected.
+  double evidence = 0.0;  // the log likelihood ratio of the fault when it was detected
   bool holds_at(double stamp) const { return since <= stamp && stamp < until; }
 };
 

@@ -99,6 +99,16 @@ def test_clutter_shortens_a_distance_and_widens_it_in_proportion():
     assert Noise(*run.noise()[0]).clutter == pytest.approx((0.03 * 3.0) ** 2)
 
 
+@pytest.mark.parametrize(("uncluttered_length_m", "is_step"), [(0.0, True), (4.0, False)])
+def test_a_sudden_drop_in_clutter_is_a_step_of_the_excess_if_the_link_has_room_for_it(uncluttered_length_m, is_step):
+    odometry = [Odometry(name, 0.0, 4.0, 0.5, 0.0) for name in "ab"]
+    ranges = [Range("a", "b", k / 10, 3.0 * np.exp(0.047) - 0.7 * (k > 20), 0.03) for k in range(1, 41)]
+    component = component_of([*odometry, *ranges])
+    model = model_of(is_cluttered=True, can_be_blocked=True, uncluttered_length_m=uncluttered_length_m)
+    run = start_tracker(component, model=model).run(component, 4.0)
+    assert (abs(distance_of(run, component) - 3.0) < 0.03) == is_step
+
+
 def test_the_branches_of_a_range_have_a_total_probability_of_one():
     model, values = model_of(outlier_share=0.3, outlier_scale_m=0.05), np.arange(1.0, 5.0, 0.02)
     components = (standing_pair(value, 0.1, kernel=_core.CAUCHY) for value in values)

@@ -234,6 +234,9 @@ class FilterStatistics:
     """The cost of the start and the end of clutter."""
     clutter_time_s: float = 120.0  # chosen
     """The end of clutter is tried once in this time."""
+    uncluttered_length_m: float = 3.0  # chosen
+    clutter_steps_per_m_s: float = 1.0 / 90.0  # chosen
+    """Beyond this length, a moving link in clutter has an obstacle every 6 m, of which each changes once in 15 s."""
     nlos_report_time_s: float = 0.5  # chosen
     """A radio's reports of NLOS are independent after this time."""
 

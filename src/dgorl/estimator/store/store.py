@@ -33,7 +33,6 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.measurements import (
     BODY_ORIGIN,
-    OUTAGE_S,
     WORLD,
     Displacement,
     Fix,
@@ -349,7 +348,7 @@ class MeasurementStore:
         for robot, rows in odometry.items():
             _widen(self.driven, robot, min(map(_START, rows)), max(map(_END, rows)))
             with_covariance = (m for m in rows if isinstance(m, Displacement) and m.covariance and not m.gyro_aided)
-            stated = [m.start for m in with_covariance if m.end - m.start <= OUTAGE_S]
+            stated = [m.start for m in with_covariance if m.end - m.start <= _core.OUTAGE_S]
             if stated and self.configuration.motion.stated_covariance:
                 self.covariance_since[robot] = min(self.covariance_since.get(robot, inf), *stated)
         if self._beacons:

@@ -12,11 +12,11 @@ from math import hypot, inf, remainder, tau
 import numpy as np
 
 from dgorl import se2
+from dgorl._core import OUTAGE_S
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import (
     LONGEST,
-    OUTAGE_S,
     SMALLEST_SIGMA,
     Covariance,
     Displacement,
