@@ -73,7 +73,7 @@ SWITCHES: Mapping[str, Switch] = {
     ),
     "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
     "docks": _bypass(
-        "The test of the docks' headings", "evidence.disputes:_have_docks_misled", _always(False), ("reversed_fixes",)
+        "The test of the docks' headings", "evidence.disputes:_count_misleading_docks", _always(0), ("reversed_fixes",)
     ),
     "parting": Switch(
         "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "parting:find_groups"

@@ -24,9 +24,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.world_frame import (
-    WorldFrame,
-)
+from dgorl.estimator.world_frame import WorldFrame
 from dgorl.runtime.deferred import cached
 
 

@@ -8,13 +8,14 @@ from dataclasses import dataclass, field, replace
 from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, readmit_restarted
-from dgorl.estimator.events import Event, EventKind, collect_events, report, report_again
+from dgorl.estimator.admission.admit import Origin, Proposal, admit, find_driven
+from dgorl.estimator.events import Event, collect_events, report_again
 from dgorl.estimator.fixes.outcome import FixOutcome, apply_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
 from dgorl.estimator.graph.growth import grow
 from dgorl.estimator.graph.marginalization import optimize_and_marginalize
 from dgorl.estimator.graph.stretches import leave_out_blocked
+from dgorl.estimator.life_cycle.losses import Poses, UrgentEvidence, remove_poses
 from dgorl.estimator.life_cycle.robots import Robots
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
@@ -22,9 +23,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.estimator.world_frame import (
-    WorldFrame,
-)
+from dgorl.estimator.world_frame import WorldFrame
 
 
 @dataclass
@@ -194,11 +193,13 @@ def _run_each(
     runs = []
     for track in tracks:
         with failures.guard(track.component.segments):
+            rest = Poses([track])
             try:
-                if kept := readmit_restarted(view, track, now):
-                    runs.append(kept.run(view, links, now))
-            except Undetermined:  # Absurd measurements can cause that. The search then finds the robots again.
-                report(EventKind.REMOVAL, track.component.segments, Refusal.UNDETERMINED)
+                if driven := find_driven(view, track, now):
+                    rest = remove_poses(rest, driven, UrgentEvidence.HAS_DRIVEN)
+                runs += [each.run(view, links, now) for each in rest.tracks]
+            except Undetermined:  # No member remains, and the search initializes them again.
+                remove_poses(rest, set(track.component.segments), UrgentEvidence.UNDETERMINED)
     return runs
 
 

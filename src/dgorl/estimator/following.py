@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import NamedTuple
 
 from dgorl.estimate import TeamFormation
@@ -17,9 +18,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.tags import find_tagged_robots, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.estimator.world_frame import (
-    select_in_world,
-)
+from dgorl.estimator.world_frame import select_in_world
 
 
 class Followed(NamedTuple):
@@ -37,6 +36,12 @@ class Followed(NamedTuple):
     def onsets(self) -> dict[SegmentKey, float]:
         """The segments that the fault test blames, with the time in seconds at which each fault began."""
         return {key: onset for run in self.runs for key, onset in run.aside.items()}
+
+    @property
+    def evidence_nats(self) -> dict[SegmentKey, float]:
+        """The log likelihood ratio with which that test has blamed each segment since the last checkpoint, or 0."""
+        pairs = (zip(run.track.component.segments, run.core.fault_evidence(), strict=True) for run in self.runs)
+        return dict(chain(*pairs))
 
 
 def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Followed:

@@ -43,6 +43,9 @@ def part_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint
     for track in checkpoint.tracks:
         groups = find_groups(track, linked, view)
         if len(groups) > 1:
+            sigma_m = _measure_position_sigmas(*track.graph_state(view)).max()
+            numbers = {"groups": len(groups), "sigma_m": sigma_m, "limit_m": TRACKING.parting_sigma_m}
+            report(EventKind.PARTING, track.component.segments, Evidence.LEFT, **numbers)
             parted.append(track)
             tracks += filter(None, map(track.part_with, groups))
         else:
@@ -50,7 +53,6 @@ def part_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint
     if not parted:
         return checkpoint
     keys = {key for track in parted for key in track.component.segments}
-    report(EventKind.PARTING, keys, Evidence.LEFT, limit_m=TRACKING.parting_sigma_m)
     divided = replace(
         checkpoint,
         tracks=tuple(tracks),

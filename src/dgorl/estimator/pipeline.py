@@ -61,7 +61,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     followed = follow_tracks(previous, step, failures)
     tracked = report_members(conclude_tracking(previous, followed, formation, step), given)
-    judged = report_faults(tracked, followed.onsets)
+    judged = report_faults(tracked, followed.onsets, followed.evidence_nats)
     coasted = continue_coasting(judged, followed.coasting, view)
     calibrated = calibrate(coasted, step.view, searches=False)
     step = Step.at(calibrated.applied_to(view), now)

@@ -2,41 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Set
 from dataclasses import replace
-from typing import NamedTuple
 
 from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.graph.marginalization import excerpt
+from dgorl.estimator.life_cycle.losses import LOSSES, Poses, remove_poses
 from dgorl.estimator.life_cycle.robots import Evidence
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.track import Track
-
-
-class Loss(NamedTuple):
-    """What goes with a robot, apart from its tracked pose."""
-
-    hypotheses: bool = False
-    """Every hypothesis set that contains it. Otherwise the sets only lose the robot."""
-    conclusions: bool = False
-    """Its recent accidents and its odometry noise, which may only have excused a wrong pose."""
-    calibration: bool = False
-    coarse_pose: bool = False
-
-
-LOSSES: Mapping[Evidence, Loss] = {
-    Evidence.IGNORED: Loss(coarse_pose=True),
-    Evidence.LEFT: Loss(hypotheses=True),
-    Evidence.UNSUPPORTED: Loss(hypotheses=True, conclusions=True),
-    Evidence.CONTRADICTED: Loss(hypotheses=True, conclusions=True, calibration=True),
-    Evidence.FAULT_LASTS: Loss(hypotheses=True, conclusions=True, calibration=True, coarse_pose=True),
-}
 
 
 def remove_robots(
-    checkpoint: Checkpoint, keys: Set[SegmentKey], evidence: Evidence, since: float | None = None
+    checkpoint: Checkpoint, keys: Set[SegmentKey], evidence: Evidence, since: float | None = None, /, **numbers: float
 ) -> Checkpoint:
     """Return the checkpoint after the transition that some evidence causes for these segments.
 
@@ -44,16 +22,16 @@ def remove_robots(
     """
     if not keys:
         return checkpoint
-    report(EventKind.REMOVAL, keys, evidence)
+    rest = remove_poses(Poses(checkpoint.tracks, checkpoint.coasting), keys, evidence, **numbers)
     loss = LOSSES[evidence]
-    robots = checkpoint.robots.after(evidence, keys, since)
+    robots = checkpoint.robots.after(evidence, keys, since, **numbers)
     sets = (each for each in checkpoint.hypothesis_sets if not loss.hypotheses or keys.isdisjoint(each.segments))
     checkpoint = replace(
         checkpoint,
         robots=robots,
-        tracks=_without(checkpoint.tracks, keys),
+        tracks=tuple(rest.tracks),
         alone=tuple(each for each in checkpoint.alone if keys.isdisjoint(each.members)),
-        coasting=_without(checkpoint.coasting, keys) if loss.coarse_pose else checkpoint.coasting,
+        coasting=tuple(rest.coasting),
         hypothesis_sets=tuple(_restrict(each, keys) for each in sets if len(each.segments - keys) > 1),
     )
     names = {key.robot for key in keys}
@@ -67,12 +45,6 @@ def remove_robots(
     if evidence is Evidence.CONTRADICTED:
         checkpoint = replace(checkpoint, displaced=checkpoint.displaced.union(keys))
     return checkpoint
-
-
-def _without(tracks: Iterable[Track], keys: Set[SegmentKey]) -> tuple[Track, ...]:
-    """Return the tracks that still have two members."""
-    kept = (track.without(keys & set(track.component.segments)) for track in tracks)
-    return tuple(filter(None, kept))
 
 
 def _restrict(hypothesis_set: HypothesisSet, keys: Set[SegmentKey]) -> HypothesisSet:

@@ -5,13 +5,14 @@ The tests in ``fixes`` and ``evidence.disputes`` only report evidence. New world
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
 from dgorl.estimator.events import EventKind, report
+from dgorl.estimator.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
 from dgorl.estimator.life_cycle.sources import SourceEvidence, Sources
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
@@ -104,11 +105,14 @@ class WorldPoses(NamedTuple):
     """The segments that have given up theirs for a pose."""
 
 
-def give_up(before: WorldPoses, evidence: WorldEvidence, key: SegmentKey | None = None) -> WorldPoses:
+def give_up(
+    before: WorldPoses, evidence: WorldEvidence, key: SegmentKey | None = None, /, **numbers: float
+) -> WorldPoses:
     """Return the tracks without the world poses that some evidence costs. ``key`` is the segment that has a pose."""
     scope = SCOPES[evidence]
     after = _without_poses(before, scope, key)
-    report(EventKind.WORLD, select_in_world(before.tracks) - select_in_world(after.tracks), evidence, scope)
+    lost = select_in_world(before.tracks) - select_in_world(after.tracks)
+    report(EventKind.WORLD, lost, evidence, scope, **numbers)
     return after
 
 
@@ -120,12 +124,13 @@ def _without_poses(before: WorldPoses, scope: Scope, key: SegmentKey | None) -> 
     assert key is not None
     own = find_track_of(before.tracks, key)
     if scope is Scope.ROBOT or own is None:
-        rest = (track.without([key], keeps_calibration=True) for track in before.tracks)
-        return WorldPoses(tuple(filter(None, rest)), _without(before.coasting, {key}), before.relocated | {key})
+        located = {key} if find_track_of([*before.tracks, *before.coasting], key) else set()
+        rest = remove_poses(Poses(before.tracks, before.coasting), located, UrgentEvidence.RELOCATED)
+        return WorldPoses(rest.tracks, rest.coasting, before.relocated | {key})
     moved = set(own.component.segments)
     if own.component.has_world:
         return WorldPoses(_without_world(before.tracks), _without_world(before.coasting), before.relocated | moved)
-    return WorldPoses(before.tracks, _without(before.coasting, moved), before.relocated | moved)
+    return WorldPoses(before.tracks, without_members(before.coasting, moved), before.relocated | moved)
 
 
 def find_track_of(tracks: Iterable[Track], key: SegmentKey) -> Track | None:
@@ -141,7 +146,3 @@ def select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
 def _without_world(tracks: Iterable[Track]) -> tuple[Track, ...]:
     relative = (track.without_world() if track.component.has_world else track for track in tracks)
     return tuple(filter(None, relative))
-
-
-def _without(tracks: Iterable[Track], keys: Set[SegmentKey]) -> tuple[Track, ...]:
-    return tuple(filter(None, (track.without(keys) for track in tracks)))

@@ -11,6 +11,7 @@ from dgorl.estimator.admission.admit import Admission, Origin, Refusal
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.expansion.challenge import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
+from dgorl.estimator.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.life_cycle.robots import Evidence, State
 from dgorl.estimator.life_cycle.sources import SourceEvidence, SourceState
 from dgorl.estimator.trace import Trace, collect_trace
@@ -48,11 +49,14 @@ def test_the_events_between_checkpoints_do_not_depend_on_the_updates():
     posed = adding(log, [right, Fix("r1", 11.5, 30.0, 0.0, 0.0, by_operator=True)])
     events = run(posed, period=0.5).events
     assert events == run(posed, period=12.0).events
-    assert [(each.stamp, *each.words) for each in events if each.stamp > 5.0][:3] == [
+    assert [(each.stamp, *each.words) for each in events if each.stamp > 5.0][:4] == [
         (6.0, "admission", "operator", "fused"),
+        (12.0, "admission", "operator", "replaces"),
         (12.0, "world", "pose_moves_component", "component"),
         (12.0, "admission", "operator", "admitted"),
     ]
+    fused, replacing = (dict(each.numbers) for each in events if each.result in (Admission.FUSED, Admission.REPLACES))
+    assert fused["chi_square"] < fused["limit"] < replacing["chi_square"]
 
 
 def test_a_kidnapped_robot_is_suspected_and_removed_and_an_overturned_merge_would_excuse_it():
@@ -60,6 +64,10 @@ def test_a_kidnapped_robot_is_suspected_and_removed_and_an_overturned_merge_woul
     own = [each.words for each in records.events if each.robots == ("r3",)]
     assert own[0] == ("transition", "fault", "suspected")
     assert own[1][0] == "removal"
+    fault = next(each for each in records.events if each.cause is Evidence.FAULT)
+    numbers = dict(fault.numbers)
+    assert numbers["evidence_nats"] > numbers["needed_nats"]
+    assert fault.stamp - numbers["lasted_s"] == pytest.approx(10.0, abs=1.0)
     assert list(find_suspicions(records.between_robots(), find_overturned(records.events))) == ["r3"]
     assert not find_suspicions(records.between_robots(), {"r3": [[5.0, 30.0]]})
 
@@ -111,4 +119,4 @@ def test_names_stay_text_in_the_table():
 def test_the_manual_explains_every_cause_and_result():
     page = (ROOT / "docs/reference/events.md").read_text("utf-8")
     enums = Admission, Origin, Refusal, Ruling, Veto, Evidence, State, SourceEvidence, SourceState, Scope, WorldEvidence
-    assert not [each for enum in enums for each in enum if f"`{each.name.lower()}`" not in page]
+    assert not [each for enum in (*enums, UrgentEvidence) for each in enum if f"`{each.name.lower()}`" not in page]

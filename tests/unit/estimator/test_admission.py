@@ -2,7 +2,6 @@
 
 import logging
 from dataclasses import replace
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -11,10 +10,12 @@ from dgorl import Fix, Localizer, Scenario, Status, se2, simulate
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission import admit as admission
 from dgorl.estimator.admission import handover
-from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, readmit_restarted
+from dgorl.estimator.admission.admit import Accuracy, Origin, Proposal, Refusal, admit
+from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence, Step
+from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import WORLD_KEY
 from tests.support.checkpoints import tracked_team
 from tests.support.driven import estimates_of, localizers
@@ -62,12 +63,25 @@ def test_a_refusal_is_logged_with_its_reason(monkeypatch, caplog):
     assert caplog.messages == [f"At 10.0 s, {expected}."]
 
 
-def test_a_robot_that_drove_while_it_seemed_to_be_off_is_not_readmitted(caplog):
-    checkpoint, _, (r1, r2, r3) = tracked_team()
-    view = SimpleNamespace(absences=True, has_driven_unseen=lambda key, *_: key == r2)
-    with caplog.at_level(logging.DEBUG, "dgorl.estimator"):
-        assert readmit_restarted(view, checkpoint.tracks[0], 11.0).component.segments == (r1, r3)
-    assert "r2 from a restart are refused" in caplog.text
+def test_a_robot_that_drove_while_it_seemed_to_be_off_is_not_readmitted(monkeypatch):
+    checkpoint, view, (r1, r2, r3) = tracked_team()
+    monkeypatch.setattr(type(view), "has_driven_unseen", lambda _, key, *__: key == r2)
+    step = Step.at(replace(view, absences={"r2": None}), 11.0)
+    with collect_events(11.0) as events:
+        (run,) = replace(checkpoint).follower(view.given).run(step, Failures())
+    assert run.track.component.segments == (r1, r3)
+    assert [(each.robots, *each.words) for each in events] == [(("r2",), "removal", "has_driven", "")]
+
+
+def test_fixes_must_reach_each_accuracy():
+    _, view, (r1, _, _) = tracked_team()
+    proposal = replace(
+        proposal_of(Origin.FIXES), with_own_fix=[r1], accuracies=[Accuracy(0.4, 5.0), Accuracy(1.5, 1.25)]
+    )
+    with collect_events(10.0) as events:
+        assert admit(view, proposal) is Refusal.TOO_UNCERTAIN
+    assert [dict(each.numbers) for each in events] == [{"sigma_m": 1.5, "limit_m": 1.25}]
+    assert not isinstance(admit(view, replace(proposal, accuracies=proposal.accuracies[:1])), Refusal)
 
 
 @pytest.mark.parametrize(("stray_m", "is_merged"), [(0.3, True), (8.0, False)])

@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence, Set
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from itertools import combinations
+from typing import NamedTuple
 
 import numpy as np
 
@@ -38,7 +39,6 @@ class Origin(Enum):
     LINKS = "known or measured poses"
     FIXES = "fixes"
     OPERATOR = "an operator"
-    RESTART = "a restart"
     SAVED_STATE = "the saved state"
 
 
@@ -48,6 +48,8 @@ class Admission(Enum):
     ADMITTED = auto()
     FUSED = auto()
     """They agree with the track, and only correct it."""
+    REPLACES = auto()
+    """They contradict the track, or its pose is in doubt."""
 
 
 class Refusal(Enum):
@@ -56,7 +58,13 @@ class Refusal(Enum):
     UNDETERMINED = "the measurements leave a pose undetermined"
     STRAYED = "the handover to the tracker ends far from them"
     TOO_UNCERTAIN = "they are too uncertain"
-    HAS_DRIVEN = "the robot drove while it seemed to be switched off"
+
+
+class Accuracy(NamedTuple):
+    """The σ of a proposed position, and the largest that is admitted."""
+
+    sigma_m: float
+    limit_m: float
 
 
 @dataclass(frozen=True)
@@ -80,11 +88,18 @@ class Proposal:
     """Whether the ranges must confirm these poses."""
     judged_at: float | None = None
     """The measurements up to this time in seconds show which sensors the team has. The default is ``stamp``."""
+    accuracies: Sequence[Accuracy] = ()
+    """Those that the poses ``with_own_fix`` must reach."""
 
 
 def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
     """Return the track that has the proposed poses, or the reason against it. The parts then stay apart."""
     component = proposal.component
+    for each in proposal.accuracies:
+        if each.sigma_m > each.limit_m:
+            return refuse(
+                proposal.origin, proposal.with_own_fix, proposal.stamp, Refusal.TOO_UNCERTAIN, **each._asdict()
+            )
     try:
         if proposal.origin is not Origin.SEARCH:
             track = _start(view, proposal).with_sources(proposal.sources)
@@ -115,17 +130,14 @@ def _largest_sigma(component: Component) -> float:
     return float(np.sqrt(variances.reshape(-1, 3)[:, :2].max(initial=0.0)))
 
 
-def readmit_restarted(view: MeasurementView, track: Track, now: float) -> Track | None:
-    """Return a track without the robots that are back by ``now`` seconds, but whose pose cannot have lasted.
+def find_driven(view: MeasurementView, track: Track, now: float) -> set[SegmentKey]:
+    """Return the robots of a track that are back from a restart by ``now`` seconds, but whose pose cannot have lasted.
 
-    The others stay in it, and the ranges must confirm them. The result is None if no two members remain.
+    The others stay in it, and the ranges must confirm them.
     """
     if not view.absences:
-        return track
-    driven = [key for key in track.component.segments if view.has_driven_unseen(key, track.stamp, now)]
-    if driven:
-        refuse(Origin.RESTART, driven, now, Refusal.HAS_DRIVEN)
-    return track.without(driven)
+        return set()
+    return {key for key in track.component.segments if view.has_driven_unseen(key, track.stamp, now)}
 
 
 def refuse(origin: Origin, keys: Collection[SegmentKey], stamp: float, refusal: Refusal, **numbers: float) -> Refusal:

@@ -39,8 +39,10 @@ def run_challenges(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step, f
         if found := _challenge_track(step, track, chosen, failures, is_given_up=is_given_up):
             checkpoint = report_contradiction(checkpoint, track, found)
         checkpoint = replace(checkpoint, robots=_report_passing(checkpoint.robots, chosen))
-    passed = (key for key, each in checkpoint.robots.records.items() if each.trial.is_passed)
-    return replace(checkpoint, robots=checkpoint.robots.after(Evidence.PASSED, passed))
+    robots = checkpoint.robots
+    passed = {key: each.after(Evidence.PASSED) for key, each in robots.records.items() if each.trial.is_passed}
+    numbers = {key: {"tested_s": each.trial.passed_s} for key, each in passed.items()}
+    return replace(checkpoint, robots=robots.updated(passed, numbers))
 
 
 def _report_passing(robots: Robots, keys: Sequence[SegmentKey]) -> Robots:

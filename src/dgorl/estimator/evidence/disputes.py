@@ -16,11 +16,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.tracking.verdicts import Verdicts
-from dgorl.estimator.world_frame import (
-    WorldEvidence,
-    WorldPoses,
-    give_up,
-)
+from dgorl.estimator.world_frame import WorldEvidence, WorldPoses, give_up
 from dgorl.sensing.faults import (
     SensorFault,
     degraded_fixes,
@@ -72,12 +68,13 @@ def settle_disputes(checkpoint: Checkpoint, verdicts: Verdicts, patience: float)
     lasting = [each for each in verdicts.objecting if each.wrong_s >= patience]
     if not any(each.has_world for each in checkpoint.components):
         return checkpoint
+    waited = {"lasted_s": max((each.wrong_s for each in lasting), default=0.0), "needed_s": patience}
     if lasting and verdicts.is_world_disputed:
-        return _report(checkpoint, WorldEvidence.SOURCES_OBJECT, verdicts)
-    if _have_docks_misled(checkpoint, verdicts):
-        return _report(checkpoint, WorldEvidence.DOCKS_MISLED, verdicts)
+        return _report(checkpoint, WorldEvidence.SOURCES_OBJECT, verdicts, **waited, **_count_votes(verdicts))
+    if misled := _count_misleading_docks(checkpoint, verdicts):
+        return _report(checkpoint, WorldEvidence.DOCKS_MISLED, verdicts, misled=misled)
     winning = (each for each in lasting if each.is_alone and sources.state_of(each.key.robot) is SourceState.DISPUTED)
-    return remove_robots(checkpoint, {each.key for each in winning}, Evidence.CONTRADICTED)
+    return remove_robots(checkpoint, {each.key for each in winning}, Evidence.CONTRADICTED, **waited)
 
 
 def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey], now: float) -> Sources:
@@ -91,18 +88,23 @@ def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey]
     sources = sources.after(SourceEvidence.OUTVOTED, misleading, now)
     for each in verdicts.wrong:
         evidence = SourceEvidence.OUTVOTED if each in outvoted else SourceEvidence.CONTESTED
-        sources = sources.after(evidence, [each.key.robot], each.wrong_since)
+        numbers = {"lasted_s": each.wrong_s, **_count_votes(verdicts)}
+        sources = sources.after(evidence, [each.key.robot], each.wrong_since, **numbers)
     return sources
 
 
-def _report(checkpoint: Checkpoint, evidence: WorldEvidence, verdicts: Verdicts) -> Checkpoint:
-    rest = give_up(WorldPoses(checkpoint.tracks, checkpoint.coasting), evidence)
+def _count_votes(verdicts: Verdicts) -> dict[str, float]:
+    return {"objecting": len(verdicts.objecting), "accepted": len(verdicts.accepted)}
+
+
+def _report(checkpoint: Checkpoint, evidence: WorldEvidence, verdicts: Verdicts, /, **numbers: float) -> Checkpoint:
+    rest = give_up(WorldPoses(checkpoint.tracks, checkpoint.coasting), evidence, **numbers)
     world = checkpoint.world.after_dispute(verdicts, checkpoint.stamp)
     return replace(checkpoint, tracks=tuple(rest.tracks), coasting=tuple(rest.coasting), world=world)
 
 
-def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
-    """Return whether most sources have fallen silent just as the ranges began to contradict their robots' odometry.
+def _count_misleading_docks(checkpoint: Checkpoint, verdicts: Verdicts) -> int:
+    """Return how many sources fell silent just as the ranges began to contradict their robots, or 0 unless most did.
 
     One robot may have had an accident as it left its dock. If most have, the headings of the docks are wrong.
     """
@@ -116,4 +118,5 @@ def _have_docks_misled(checkpoint: Checkpoint, verdicts: Verdicts) -> bool:
             misled.add(source.key.robot)
     sound = {each.key.robot for each in verdicts.accepted} - misled
     is_current = any(now - each.stamp <= TRACKING.fix_outlier_s for each in (*verdicts.accepted, *verdicts.wrong))
-    return len(misled) > max(len(sound), 1) and not is_current and not verdicts.is_surveyed
+    are_wrong = len(misled) > max(len(sound), 1) and not is_current and not verdicts.is_surveyed
+    return len(misled) if are_wrong else 0

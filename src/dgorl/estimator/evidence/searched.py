@@ -20,10 +20,11 @@ def report_fit(robots: Robots, sets: Iterable[HypothesisSet], now: float) -> Rob
         records |= {key: records[key].after(Evidence.FITS) for key in accepted & robots.excluded}
         # An idle set repeats its last result, which is no further evidence.
         records |= {key: robots[key] if each.is_idle else _count_misfit(robots[key], now) for key in each.unfit}
-    judged = robots.updated(records)
+    numbers = {key: {"unfit_checkpoints": each.unfit_checkpoints} for key, each in records.items()}
+    judged = robots.updated(records, numbers)
     # An excluded robot may be the one without which the others cannot be located.
     overdue = (key for key, since in judged.in_state(State.EXCLUDED).items() if now - since >= SEARCH.fit_window_s)
-    return judged.after(Evidence.FITS, overdue)
+    return judged.after(Evidence.FITS, overdue, excluded_s=SEARCH.fit_window_s)
 
 
 def _count_misfit(record: Record, now: float) -> Record:

@@ -12,6 +12,7 @@ from dgorl.estimator.graph.component import Step, find_links
 from dgorl.estimator.life_cycle.robots import TRACKED, Evidence, Record, Robots, State
 from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.removal import remove_robots
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import MOTION
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -37,35 +38,50 @@ def report_members(checkpoint: Checkpoint, given: Set[SegmentKey]) -> Checkpoint
     return replace(checkpoint, robots=robots)
 
 
-def report_faults(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float]) -> Checkpoint:
-    """Report the verdict of the tracker's fault test. ``onsets`` holds the time at which each fault began."""
+def report_faults(
+    checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float], evidence_nats: Mapping[SegmentKey, float]
+) -> Checkpoint:
+    """Report the verdict of the tracker's fault test: when each fault began, and its log likelihood ratio."""
     robots = checkpoint.robots
     suspects = robots.in_state(State.SUSPECTED)
     lasting = {key for key, onset in onsets.items() if suspects.get(key) == onset}
     robots = robots.after(Evidence.FITS, suspects.keys() - onsets.keys())
-    robots = robots.updated({key: robots[key].after(Evidence.FAULT, onset) for key, onset in onsets.items()})
+    for key, onset in sorted(onsets.items()):
+        numbers = {"evidence_nats": evidence_nats[key], "needed_nats": STATISTICS.filter.fault_cost}
+        robots = robots.after(Evidence.FAULT, [key], onset, lasted_s=checkpoint.stamp - onset, **numbers)
+    lasted_s = max((checkpoint.stamp - onsets[key] for key in lasting), default=0.0)
     since = checkpoint.stamp - CHECKPOINT_INTERVAL
-    return remove_robots(replace(checkpoint, robots=robots), lasting, Evidence.FAULT_LASTS, since)
+    return remove_robots(replace(checkpoint, robots=robots), lasting, Evidence.FAULT_LASTS, since, lasted_s=lasted_s)
 
 
 def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) -> Checkpoint:
     """Advance the trial of each tracked robot. It begins again after a doubt or a restart."""
     records = {}
+    numbers = {}
     for track in checkpoint.tracks:
         tested = _find_tested(track, checkpoint.robots, step)
-        is_mismatch = excess_of(track.misfit) > TRACKING.reported_widening
+        misfit = excess_of(track.misfit)
+        is_mismatch = misfit > TRACKING.reported_widening
         for key in (key for key in track.component.segments if not key.beacon):
             record = checkpoint.robots[key]
-            if _has_restarted(step, key):  # It may have been moved.
+            if has_restarted := _has_restarted(step, key):  # It may have been moved.
                 record = record.after(Evidence.DOUBT)._replace(trial=Trial())
             record = record._replace(
                 trial=record.trial.after_interval(is_tested=key in tested, is_mismatch=is_mismatch)
             )
             # A wrong known pose makes ranges look blocked from the start.
             is_questioned = key in given and len(track.left_out.rows) > 0
-            is_doubted = is_mismatch or is_questioned or checkpoint.has_new_accident(key.robot)
+            has_accident = checkpoint.has_new_accident(key.robot)
+            is_doubted = is_mismatch or is_questioned or has_accident
             records[key] = _doubt(record) if is_doubted or record.state is State.SUSPECTED else record
-    return replace(checkpoint, robots=checkpoint.robots.updated(records))
+            numbers[key] = {
+                "misfit": misfit,
+                "limit": TRACKING.reported_widening,
+                "accident": has_accident,
+                "restart": has_restarted,
+                "blocked_start": is_questioned,
+            }
+    return replace(checkpoint, robots=checkpoint.robots.updated(records, numbers))
 
 
 def _doubt(record: Record) -> Record:

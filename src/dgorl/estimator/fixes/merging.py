@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from math import hypot
 
 import numpy as np
@@ -13,7 +12,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.ellipse import major_sigma
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, refuse
+from dgorl.estimator.admission.admit import Accuracy, Origin, Proposal, Refusal, admit, refuse
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose, propagate_fix
 from dgorl.estimator.fixes.tuning import FIXES
@@ -24,12 +23,7 @@ from dgorl.estimator.graph.merging import unite
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world_frame import (
-    WorldEvidence,
-    WorldPoses,
-    find_track_of,
-    give_up,
-)
+from dgorl.estimator.world_frame import WorldEvidence, WorldPoses, find_track_of, give_up
 from dgorl.measurements import Fix
 
 _EMPTY_WORLD = Component({WORLD_KEY: WORLD_POSES}, covariance=np.zeros((0, 0)))
@@ -55,13 +49,14 @@ def merge_by_fixes(
         waiting = [key for key in waiting if key not in members]
         if not usable:
             continue
-        with suppress(Undetermined):  # The parts then stay apart.
+        with suppress(Undetermined, np.linalg.LinAlgError):  # The parts then stay apart.
             followed = world and follow(world)
             merged = _merge(step, own and follow(own), followed, usable)
             if isinstance(merged, Track):
                 tracks = [*(track for track in tracks if track not in (own, world)), merged]
                 if followed is not None and merged.paths.keys().isdisjoint(followed.component.segments):
-                    tracks = [*tracks, *give_up(WorldPoses([followed]), WorldEvidence.DRIFTED).tracks]
+                    sigma_m = min(_measure_sigmas(with_covariance(step, followed)).values())
+                    tracks = [*tracks, *give_up(WorldPoses([followed]), WorldEvidence.DRIFTED, sigma_m=sigma_m).tracks]
     return tracks
 
 
@@ -70,25 +65,22 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     component = with_covariance(step, own) if own else _dead_reckon(step, keys[0])
     found = find_world_pose(step, component, keys)
     if found is None:
-        return refuse(Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
-    refuse_as_uncertain = partial(refuse, Origin.FIXES, keys, step.now, Refusal.TOO_UNCERTAIN)
-    if found.sigma > FIXES.position_sigma_m:
-        return refuse_as_uncertain(sigma_m=found.sigma, limit_m=FIXES.position_sigma_m)
+        return refuse(Origin.FIXES, keys, step.now, Refusal.UNDETERMINED)
+    in_world = Accuracy(found.sigma, FIXES.position_sigma_m)
+    alone = replace(_propose(step, component, found, _EMPTY_WORLD, [own]), accuracies=[in_world])
     if world is None:
-        return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
+        return admit(step.view, alone)
     known = with_covariance(step, world)
     sigmas = _measure_sigmas(known)
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
     near = [sigmas[key] for pair in pairs for key in pair if key in sigmas]
     # Robots that measure each other need the accuracy that the search demands. Otherwise they are left to it.
     limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else FIXES.position_sigma_m
-    relative_sigma = hypot(found.sigma, min(near or sigmas.values()))
-    if relative_sigma <= limit:
-        return admit(step.view, _propose(step, component, found, known, [own, world]))
-    if min(sigmas.values()) <= 2 * found.sigma:
-        return refuse_as_uncertain(sigma_m=relative_sigma, limit_m=limit)
-    # The other track's world has drifted.
-    return admit(step.view, _propose(step, component, found, _EMPTY_WORLD, [own]))
+    to_peers = Accuracy(hypot(found.sigma, min(near or sigmas.values())), limit)
+    together = replace(_propose(step, component, found, known, [own, world]), accuracies=[in_world, to_peers])
+    merged = admit(step.view, together)
+    has_drifted = min(sigmas.values()) > 2 * found.sigma
+    return admit(step.view, alone) if merged is Refusal.TOO_UNCERTAIN and has_drifted else merged
 
 
 def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: SegmentKey, fix: Fix) -> Track:

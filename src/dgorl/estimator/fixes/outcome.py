@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Admission, Origin, readmit_restarted
-from dgorl.estimator.events import Event, EventKind, report
+from dgorl.estimator.admission.admit import find_driven
+from dgorl.estimator.events import Event
 from dgorl.estimator.fixes.alignment import link_to_world
 from dgorl.estimator.fixes.merging import merge_by_fixes
 from dgorl.estimator.fixes.relocation import agrees_with, find_correction, find_operator_pose, relocate
@@ -20,12 +20,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.estimator.world_frame import (
-    WorldFrame,
-    WorldPoses,
-    find_track_of,
-    select_in_world,
-)
+from dgorl.estimator.world_frame import WorldFrame, WorldPoses, find_track_of, select_in_world
 from dgorl.measurements import WORLD, Fix
 from dgorl.sensing.faults import SensorFault, ignored_pose
 
@@ -52,7 +47,7 @@ class _Second:
     runs: dict[Track, Run] = field(default_factory=dict)
 
     def follow(self, track: Track) -> Track:
-        if readmit_restarted(self.step.view, track, self.step.now) is not track:
+        if find_driven(self.step.view, track, self.step.now):
             raise Undetermined("the track is about to lose a member")
         if track.stamp == self.step.now:
             return track
@@ -80,7 +75,6 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     tracks, fused = _fuse_agreeing(second, before.tracks, poses)
     found = WorldPoses(tracks, before.coasting)
     effective = set(fused)
-    report(EventKind.ADMISSION, fused, Origin.OPERATOR, Admission.FUSED)
     for key in (key for key in with_fixes if key not in fused):
         with suppress(Undetermined):
             if fix := poses.get(key) or find_correction(step, found.tracks, key, sources, second.follow):

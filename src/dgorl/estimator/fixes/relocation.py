@@ -8,6 +8,8 @@ from math import hypot
 import numpy as np
 
 from dgorl import se2
+from dgorl.estimator.admission.admit import Admission, Origin
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.fixes.alignment import fix_sigma, propagate_fix
 from dgorl.estimator.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.fixes.tuning import FIXES
@@ -20,12 +22,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import PoseOrigin
-from dgorl.estimator.world_frame import (
-    WorldEvidence,
-    WorldPoses,
-    find_track_of,
-    give_up,
-)
+from dgorl.estimator.world_frame import WorldEvidence, WorldPoses, find_track_of, give_up
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
@@ -76,7 +73,11 @@ def find_correction(
 
 def agrees_with(step: Step, track: Track, key: SegmentKey, fix: Fix) -> bool:
     """Return whether an operator's pose is only one more measurement for the track that has the world frame."""
-    return _has_sound_world_pose(track, key) and _fits(step, track, key, fix)
+    chi_square = _measure_misfit(step, track, key, fix) if _has_sound_world_pose(track, key) else None
+    agrees = chi_square is not None and chi_square <= FIXES.agreeing_chi_square
+    numbers = {} if chi_square is None else {"chi_square": chi_square, "limit": FIXES.agreeing_chi_square}
+    report(EventKind.ADMISSION, [key], Origin.OPERATOR, Admission.FUSED if agrees else Admission.REPLACES, **numbers)
+    return agrees
 
 
 def relocate(
@@ -107,17 +108,17 @@ def _has_sound_world_pose(track: Track, key: SegmentKey) -> bool:
     return key not in track.unconfirmed - verdicts.vouched_for
 
 
-def _fits(step: Step, track: Track, key: SegmentKey, fix: Fix) -> bool:
-    """Return whether a pose fits that of a track within both covariances. An unknown heading fits none."""
+def _measure_misfit(step: Step, track: Track, key: SegmentKey, fix: Fix) -> float | None:
+    """Return the χ² between a pose and that of a track, or None if the track does not know the heading."""
     component = with_covariance(step, track)
     assert component.covariance is not None
     first = 3 * component.segments.index(key)
     covariance = component.covariance[first : first + 3, first : first + 3]
     if covariance[2, 2] > FIXES.heading_sigma_rad**2:
-        return False
+        return None
     given = propagate_fix(step, component, key, fix)
     error = se2.between(component.sequences[key].poses[-1], given.pose)
-    return bool(error @ np.linalg.solve(covariance + given.tangent, error) <= FIXES.agreeing_chi_square)
+    return float(error @ np.linalg.solve(covariance + given.tangent, error))
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:

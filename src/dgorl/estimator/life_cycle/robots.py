@@ -155,22 +155,31 @@ class Robots:
         """The segments that are suspected or excluded."""
         return frozenset(self.in_state(State.SUSPECTED, State.EXCLUDED))
 
-    def after(self, evidence: Evidence, keys: Iterable[SegmentKey], since: float | None = None) -> Robots:
-        """Return the records after the same evidence about several segments."""
-        return self.updated({key: self[key].after(evidence, since) for key in keys}, evidence)
+    def after(
+        self, evidence: Evidence, keys: Iterable[SegmentKey], since: float | None = None, /, **numbers: float
+    ) -> Robots:
+        """Return the records after the same evidence about several segments, which rests on these ``numbers``."""
+        records = {key: self[key].after(evidence, since) for key in keys}
+        return self.updated(records, dict.fromkeys(records, numbers), evidence)
 
-    def updated(self, records: Mapping[SegmentKey, Record], evidence: Evidence | None = None) -> Robots:
-        """Return the records with some of them replaced, and report the transitions.
+    def updated(
+        self,
+        records: Mapping[SegmentKey, Record],
+        numbers: Mapping[SegmentKey, Mapping[str, float]] | None = None,
+        evidence: Evidence | None = None,
+    ) -> Robots:
+        """Return the records with some of them replaced, and report the transitions with the ``numbers`` of each.
 
         The ``evidence`` is needed only if the table has several for a transition.
         """
-        changed: dict[tuple[Evidence, State], list[SegmentKey]] = {}
+        changed: dict[tuple[Evidence, State, tuple[tuple[str, float], ...]], list[SegmentKey]] = {}
         for key, record in sorted(records.items()):
             cause = evidence or _CAUSES.get((self[key].state, record.state))
             if cause is not None and record.state is not self[key].state:
-                changed.setdefault((cause, record.state), []).append(key)
-        for (cause, state), keys in changed.items():
-            report(EventKind.TRANSITION, keys, cause, state)
+                own = (numbers or {}).get(key, {})
+                changed.setdefault((cause, record.state, tuple(own.items())), []).append(key)
+        for (cause, state, shared), keys in changed.items():
+            report(EventKind.TRANSITION, keys, cause, state, **dict(shared))
         return Robots({**self.records, **records})
 
     def among(self, keys: Collection[SegmentKey]) -> Robots:

@@ -69,13 +69,13 @@ class Sources:
         """The robots whose fixes are distrusted, with the time in seconds at which that began."""
         return {robot: since for robot, (state, since) in self.records.items() if state is SourceState.DISTRUSTED}
 
-    def after(self, evidence: SourceEvidence, robots: Iterable[str], since: float) -> Sources:
+    def after(self, evidence: SourceEvidence, robots: Iterable[str], since: float, /, **numbers: float) -> Sources:
         """Return the records after the same evidence about several robots, whose cause began at ``since`` seconds."""
         records = dict(self.records)
         for robot in robots:
             state = TRANSITIONS.get((self.state_of(robot), evidence))
             if state is not None:
-                report(EventKind.SOURCE, [robot], evidence, state)
+                report(EventKind.SOURCE, [robot], evidence, state, **numbers)
             if state is SourceState.TRUSTED:
                 records.pop(robot, None)
             elif state is not None:

@@ -23,9 +23,7 @@ from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, checkpoint_due, checkpoint_settled
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world_frame import (
-    WorldFrame,
-)
+from dgorl.estimator.world_frame import WorldFrame
 
 
 class Restoration(NamedTuple):

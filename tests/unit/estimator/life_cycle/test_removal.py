@@ -9,11 +9,13 @@ import pytest
 
 from dgorl import Configuration
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import Event, EventKind, collect_events
 from dgorl.estimator.evidence import tracked
 from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
 from dgorl.estimator.fixes.outcome import FixOutcome
 from dgorl.estimator.following import Followed, conclude_tracking
 from dgorl.estimator.graph.component import PoseSequence, Step
+from dgorl.estimator.life_cycle.losses import Poses, UrgentEvidence, remove_poses
 from dgorl.estimator.life_cycle.robots import Evidence, Record, Robots, State
 from dgorl.estimator.life_cycle.trial import Trial
 from dgorl.estimator.parting import continue_coasting
@@ -74,6 +76,16 @@ def test_a_removed_robot_keeps_only_what_its_evidence_leaves_intact(evidence, ke
     assert belongings(after, r1) == belongings(before, r1)
 
 
+@pytest.mark.parametrize("evidence", UrgentEvidence)
+def test_a_removal_between_checkpoints_is_reported_and_only_a_relocation_costs_the_coarse_pose(evidence):
+    checkpoint, _, (r1, r2, r3) = tracked_team()
+    with collect_events(11.0) as events:
+        rest = remove_poses(Poses(checkpoint.tracks, [checkpoint.tracks[0].coast()]), {r2}, evidence)
+    assert rest.tracks[0].component.segments == (r1, r3)
+    assert (r2 not in rest.coasting[0].members) == (evidence is UrgentEvidence.RELOCATED)
+    assert events == [Event(11.0, EventKind.REMOVAL, ("r2",), evidence)]
+
+
 def test_a_removal_spares_the_hypotheses_and_the_lone_tracks_of_others():
     checkpoint, _, (r1, r2, r3) = tracked_team()
     others = hypotheses_about(checkpoint.tracks[0], [r1, r2])
@@ -98,12 +110,12 @@ def test_a_robot_that_a_fix_has_placed_is_unconfirmed():
 
 def test_only_a_fault_that_lasts_removes_a_robot():
     checkpoint, _, (_, r2, _) = tracked_team()
-    suspected = report_faults(checkpoint, {r2: 3.0})
+    suspected = report_faults(checkpoint, {r2: 3.0}, {r2: 9.0})
     assert suspected.robots.in_state(State.SUSPECTED) == {r2: 3.0}
     assert suspected.tracks == checkpoint.tracks
-    assert states(report_faults(suspected, {})) == ["PROVEN", "ON_TRIAL", "PROVEN"]
-    assert report_faults(suspected, {r2: 8.0}).robots.in_state(State.SUSPECTED) == {r2: 8.0}
-    removed = report_faults(suspected, {r2: 3.0})
+    assert states(report_faults(suspected, {}, {})) == ["PROVEN", "ON_TRIAL", "PROVEN"]
+    assert report_faults(suspected, {r2: 8.0}, {r2: 9.0}).robots.in_state(State.SUSPECTED) == {r2: 8.0}
+    removed = report_faults(suspected, {r2: 3.0}, {r2: 0.0})
     assert removed.robots.in_state(State.RELOCALIZING) == {r2: 5.0}
     assert r2 not in removed.tracked
 

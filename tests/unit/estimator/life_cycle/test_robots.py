@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from dgorl.estimator.evidence.searched import report_fit, select_blamed
+from dgorl.estimator.life_cycle.losses import LOSSES, UrgentEvidence
 from dgorl.estimator.life_cycle.robots import TRACKED, TRANSITIONS, Evidence, Record, Robots, State
 from dgorl.estimator.life_cycle.trial import Trial
-from dgorl.estimator.removal import LOSSES
 from dgorl.estimator.store.segments import SegmentKey
 
 R1, R2, R3 = (SegmentKey(name, 0, 0.0) for name in ("r1", "r2", "r3"))
@@ -40,7 +40,7 @@ def test_every_state_leads_back_to_proven():
 
 def test_every_way_out_of_a_track_says_what_is_lost():
     ends = {evidence for (state, evidence), to in TRANSITIONS.items() if state in TRACKED and to not in TRACKED}
-    assert ends == LOSSES.keys()
+    assert ends | set(UrgentEvidence) == LOSSES.keys()
 
 
 def test_a_removed_robot_begins_its_trial_again_and_an_admitted_one_has_no_misfits():
