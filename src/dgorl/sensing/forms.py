@@ -126,6 +126,11 @@ class FormCheck:
         has_defect = any(d and d.value[2] is Form.POSES and n >= _TUNING.least_blocks for d, n in self._blocks.items())
         return self._blocks[None] > (1 - _TUNING.unexplained_share) * self._blocks.total() and not has_defect
 
+    @property
+    def trusts_poses(self) -> bool:
+        """Whether the poses have agreed with the twists, and have never jumped."""
+        return self.trusts_twists and self._found is None and not self._corrections
+
     def faults(self, robot: str) -> list[SensorFault]:
         """Return the defect that changed the form, or that may affect the form in use."""
         if self._found is None or (self.form is self._first and self._found[0] is not Defect.UNEXPLAINED):

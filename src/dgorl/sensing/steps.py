@@ -145,6 +145,10 @@ class OdometryStream:
                 last.stamp, min(sample.stamp - last.stamp, MAX_TWIST_HOLD_S), sample.pose, last.twist
             )
         if (step := self._step_to(sample, last)) is not None:
+            if last is not None and step.start == last.stamp and self._bridges_twists(step):
+                self._until = step.start  # The poses replace the last twist before the gap too.
+                self._sum = None
+                found = self._summed(step.start, step.end, step.chord, step.turn)
             found += self.finish(step)
             if self._is_too_large(step, None) or (self._before and self.forms.is_sudden(self._before[-1], step)):
                 self._held = step
@@ -167,6 +171,11 @@ class OdometryStream:
         if not is_too_large:
             return self._accept(step)
         return self._jump(step) if self._may_be_real(step) else self._break(step.start, _JUMP)
+
+    def _bridges_twists(self, step: Step) -> bool:
+        """Return whether a step spans a gap in the twists that are in use, with poses that have agreed with them."""
+        is_gap = self.forms.form is Form.TWISTS and step.end - step.start > MAX_TWIST_HOLD_S
+        return is_gap and self.forms.trusts_poses and not self._is_too_large(step, None)
 
     def _may_be_real(self, step: Step) -> bool:
         """Return whether a jump may be motion that is reported at the wrong time: a turn, or the end of a freeze."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -162,3 +163,16 @@ def test_a_mirrored_bearing_covers_both_directions() -> None:
     assert value == pytest.approx(-np.pi / 2)
     assert sigma > np.pi / 2 - 1.2
     assert BY_NAME["bearing"].calibrated(Bearing("r2", "r1", 0.0, -1.2, 0.05), configuration) == (-1.2, 0.05)
+
+
+@pytest.mark.parametrize(
+    ("positions", "is_bridged"), [(POSITION, True), (0 * POSITION, False), (POSITION + CORRECTIONS, False)]
+)
+def test_sound_poses_bridge_a_gap_in_the_twists_beside_them(tmp_path, positions, is_bridged):
+    kept = (TIMES < 10.0) | (TIMES > 14.0)
+    columns = {"t": TIMES, "x": positions.real, "y": positions.imag, "theta": HEADING, "v": V, "omega": OMEGA}
+    log = read(tmp_path, **{name: column[kept] for name, column in columns.items()})
+    steps = [m for m in log.measurements if isinstance(m, Movement)]
+    assert all(a.end == b.start for a, b in pairwise(steps)) == is_bridged
+    end = dead_reckon(steps).positions_at(TIMES[-1:]) @ [1, 1j]
+    assert (abs(end[0] - POSITION[-1]) < 0.05) == is_bridged
