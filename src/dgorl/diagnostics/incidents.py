@@ -8,10 +8,12 @@ from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import Finding, warning
 from dgorl.diagnostics.fix_mounts import check_mounts
 from dgorl.errors import DgorlError
+from dgorl.estimator.events import Event
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.verdicts import Source
 from dgorl.evaluation.outages import describe_outages, outages_in
+from dgorl.evaluation.overturned import find_overturned
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
@@ -36,7 +38,9 @@ def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool
     end = 0.0
     outages: dict[SensorFault, float] = {}
     sources: dict[tuple[str, bool], Source] = {}
+    events: list[Event] = []
     for tick in ticks:
+        events += tick.events
         outages.update(outages_in(tick))
         if (checkpoint := ticks.checkpoint) is None:
             continue
@@ -47,4 +51,5 @@ def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool
     yield from (warning(each["sensor"], each["what"], each["advice"]) for each in describe_outages(outages))
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
-    yield from (warning("wheels", what, advice) for what, advice in describe_stalls(list_stalls(spans)))
+    stalls = list_stalls(spans, find_overturned(events))
+    yield from (warning("wheels", what, advice) for what, advice in describe_stalls(stalls))

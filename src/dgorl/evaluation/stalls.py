@@ -30,17 +30,17 @@ def find_stalls(records: Iterable[PairRecord], overturned: Overturned | None = N
         ):
             rows = np.flatnonzero(np.diff(flags, prepend=False, append=False)).reshape(-1, 2)
             found.setdefault(robot, []).extend(record.t[np.minimum(rows, len(record.t) - 1)].tolist())
-    for robot, spans in found.items():
-        spans[:] = [span for span in spans if not is_overturned(overturned or {}, robot, span[0])]
-    return list_stalls(found)
+    return list_stalls(found, overturned)
 
 
-def list_stalls(spans: Mapping[str, Spans]) -> dict[str, list[list[float]]]:
-    """Join each robot's spans that overlap or nearly do, and return those that are long enough to be listed."""
+def list_stalls(spans: Mapping[str, Spans], overturned: Overturned | None = None) -> dict[str, list[list[float]]]:
+    """Join each robot's spans that overlap or nearly do, and return the long ones outside ``overturned`` merges."""
     listed = {}
     for robot, own in sorted(spans.items()):
         joined: list[list[float]] = []
         for start, end in sorted(map(tuple, own)):
+            if is_overturned(overturned or {}, robot, start):
+                continue
             if joined and start - joined[-1][1] <= LONGEST_PAUSE_S:
                 joined[-1][1] = max(joined[-1][1], end)
             else:
