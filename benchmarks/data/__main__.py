@@ -1,4 +1,4 @@
-"""Download public recordings at pinned commits, and convert them to logs of one robot and to range errors."""
+"""Download public recordings at pinned commits, and convert them to logs and to range errors."""
 
 from __future__ import annotations
 
@@ -8,22 +8,23 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from benchmarks.data import FOLDER, PLATFORMS_FOLDER, RADIOS_FOLDER
+from benchmarks.data import FOLDER, PLATFORMS_FOLDER, RADIOS_FOLDER, TEAMS_FOLDER
 from benchmarks.data.platforms import PLATFORMS
 from benchmarks.data.range_errors import RADIOS, write_links
 from benchmarks.data.sources import HOST, Clones, Read
+from benchmarks.data.teams import TEAMS
 from benchmarks.data.tracks import write_track
 from dgorl import DgorlError
 from dgorl.io.output_files import output_folder
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Convert the selected platforms and radios. A source that fails does not stop the others."""
-    names = sorted({*PLATFORMS, *RADIOS})
+    """Convert the selected platforms, radios and teams. A source that fails does not stop the others."""
+    names = sorted({*PLATFORMS, *RADIOS, *TEAMS})
     parser = argparse.ArgumentParser(prog="python -m benchmarks.data", description=__doc__)
     parser.add_argument("--tracks", type=Path, default=FOLDER, help="The folder to fill. Default: %(default)s.")
     parser.add_argument("--host", default=HOST, help="The URL or folder with the repositories OWNER/NAME.")
-    parser.add_argument("--only", nargs="+", choices=names, default=names, help="Only these platforms and radios.")
+    parser.add_argument("--only", nargs="+", choices=names, default=names, help="Only these recordings.")
     given = parser.parse_args(arguments)
     folder = given.tracks.expanduser().resolve()
     if folder.is_relative_to(Path(__file__).resolve().parents[2]):
@@ -48,6 +49,9 @@ def _convert(name: str, folder: Path, host: str) -> None:
     if convert := RADIOS.get(name):
         with _conversion(folder, f"{RADIOS_FOLDER}/{name}", host) as (staging, read):
             write_links(staging, convert(read))
+    if write_team := TEAMS.get(name):
+        with _conversion(folder, f"{TEAMS_FOLDER}/{name}", host) as (staging, read):
+            write_team(read, staging)
 
 
 @contextmanager

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import bz2
 from collections.abc import Iterator
+from dataclasses import replace
 from io import BytesIO
+from typing import Any
 
 import numpy as np
 from scipy.io import loadmat
@@ -126,15 +128,22 @@ def _read_optiodom(
 
 
 def convert_upf(read: Read) -> Iterator[Track]:
-    """Convert UPF's ground robots. Their cameras look along z, and the markers of ``tb3`` are slightly turned."""
+    """Convert UPF's ground robots."""
     for run in (1, 4):
-        experiment = read_upf(read, run)
-        for robot, turn_rad in (("tb2", 0.0), ("tb3", 0.04)):
-            trajectories = []
-            for frame, forward in ((experiment[robot].vicon_frame, 0), (experiment[robot].vio_frame, 2)):
-                matrices = np.array(frame.sampled_T)
-                trajectories.append(_project(frame.sampled_t, matrices[:, :, 3], matrices[:, :, forward]))
-            yield Track(f"exp{run}_{robot}", _correct(trajectories[0], turn_rad=turn_rad), trajectories[1])
+        for track in read_upf_tracks(read_upf(read, run)):
+            yield replace(track, name=f"exp{run}_{track.name}")
+
+
+def read_upf_tracks(experiment: dict[str, Any]) -> list[Track]:
+    """Return a track for each robot. Their cameras look along z, and the markers of ``tb3`` are slightly turned."""
+    tracks = []
+    for robot, turn_rad in (("tb2", 0.0), ("tb3", 0.04)):
+        trajectories = []
+        for frame, forward in ((experiment[robot].vicon_frame, 0), (experiment[robot].vio_frame, 2)):
+            matrices = np.array(frame.sampled_T)
+            trajectories.append(_project(frame.sampled_t, matrices[:, :, 3], matrices[:, :, forward]))
+        tracks.append(Track(robot, _correct(trajectories[0], turn_rad=turn_rad), trajectories[1]))
+    return tracks
 
 
 def convert_euroc(cameras: str, read: Read) -> Iterator[Track]:

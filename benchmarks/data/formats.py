@@ -12,6 +12,8 @@ from benchmarks.data import sources
 from benchmarks.data.sources import Read
 from dgorl.se2 import Array
 
+UPF_RUNS = range(1, 6)
+
 
 def read_tagged(file: BytesIO, tag: str, columns: slice = slice(None)) -> Array:
     """Return the numbers that follow ``tag`` in the lines of a CARMEN or libRSF file that begin with it."""

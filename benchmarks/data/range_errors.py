@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.data import sources
-from benchmarks.data.formats import read_columns, read_labyrinth, read_upf
+from benchmarks.data.formats import UPF_RUNS, read_columns, read_labyrinth, read_upf
 from benchmarks.data.sources import Read
 from benchmarks.data.tracks import interpolate, is_covered
 from dgorl.se2 import Array
@@ -54,7 +54,7 @@ def convert_tiers(read: Read) -> Links:
 
 def convert_upf(read: Read) -> Links:
     """Convert the ranges between two ground robots, which their authors interpolated to 10 Hz."""
-    for run in range(1, 6):
+    for run in UPF_RUNS:
         experiment = read_upf(read, run)
         frames = (experiment[robot].vicon_frame for robot in ("tb2", "tb3"))
         robot, peer = (np.column_stack([frame.sampled_t, frame.sampled_p]) for frame in frames)

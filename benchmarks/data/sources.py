@@ -95,6 +95,12 @@ TIERS = Source(
     "Xianjia Yu and others, TIERS, University of Turku",
     "MIT",
 )
+TIERS_TEAM = Source(
+    "MarineRoboticsGroup/cora",
+    "015dc43340ca3aed07226bee1727ea929536fd01",
+    "Xianjia Yu and others, TIERS, University of Turku, as prepared for CORA by Alan Papalia and others",
+    "MIT for the recording; CORA states none",
+)
 
 
 @dataclass

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import pickle
 import shutil
 import subprocess
 from dataclasses import replace
+from io import BytesIO
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from benchmarks.assemble import read_radio, read_segments
-from benchmarks.data import sources
+from benchmarks.data import sources, teams
 from benchmarks.data.__main__ import main
 from benchmarks.data.converters import fill_with_odometry, recover_keyframes
 from benchmarks.data.scan_matching import locate_scans
 from benchmarks.data.tracks import Track, integrate, poses_at, write_track
+from scipy.spatial.transform import Rotation
+
+import dgorl
 
 T = np.arange(201) / 10
 ARC = integrate(T, np.full_like(T, 0.5), np.full_like(T, 0.1))
@@ -78,6 +84,37 @@ def test_only_faults_of_the_ground_truth_split_a_track(tmp_path: Path) -> None:
     for track, count in ((Track("a", jump, ARC), 2), (Track("b", gap, ARC), 2), (Track("c", ARC, jump), 1)):
         write_track(tmp_path / track.name, track, "differential", has_twists=False)
         assert len(read_segments([tmp_path / track.name])) == count
+
+
+def test_the_team_of_tiers_keeps_its_ranges_and_gets_true_headings(tmp_path: Path) -> None:
+    published = ARC + np.array([0, 0, 0, 0.06])
+    published[100, 3] += 0.6
+    lines = []
+    for robot in "AB":
+        lines += [f"VERTEX_SE2 {t} {robot}{k} {x} {y} {theta}" for k, (t, x, y, theta) in enumerate(published)]
+        lines += [f"EDGE_SE2 {t} {robot}{k} {robot}{k + 1} 0.05 0 0.01 1 0 0 1 0 1" for k, t in enumerate(T[1:])]
+    lines.append("EDGE_RANGE 1.0 A10 B10 3.5 0.01")
+    teams.convert_tiers(lambda *_: BytesIO("\n".join(lines).encode()), tmp_path)
+    log = dgorl.open(tmp_path / "run1")
+    assert log.truth["B"] == pytest.approx(np.delete(ARC, 100, axis=0), abs=1e-6)
+    assert [m.range for m in log.measurements if isinstance(m, dgorl.Range)] == [3.5]
+
+
+def test_the_robots_of_upf_drive_along_the_axes_of_their_cameras(tmp_path: Path) -> None:
+    body = np.tile(np.eye(4), (len(T), 1, 1))
+    body[:, :3, :3] = Rotation.from_euler("z", ARC[:, 3:]).as_matrix()
+    body[:, :2, 3] = ARC[:, 1:3]
+    robot = SimpleNamespace(
+        vicon_frame=SimpleNamespace(sampled_t=T, sampled_T=body),
+        vio_frame=SimpleNamespace(sampled_t=T, sampled_T=body[:, :, [1, 2, 0, 3]]),
+    )
+    experiment = {"tb2": robot, "tb3": robot, "uwb": SimpleNamespace(sampled_t=T, sampled_d=3 + T / 10)}
+    teams.convert_upf(lambda *_: BytesIO(pickle.dumps(experiment, protocol=4)), tmp_path)
+    log = dgorl.open(tmp_path / "run5")
+    steps = [(m.dx, m.dy, m.dtheta) for m in log.measurements if isinstance(m, dgorl.Displacement)]
+    assert np.array(steps) == pytest.approx(np.tile((0.05, 0.0, 0.01), (400, 1)), abs=1e-3)
+    assert [m.range for m in log.measurements if isinstance(m, dgorl.Range)] == pytest.approx(3 + T / 10)
+    assert log.truth["tb2"] == pytest.approx(ARC, abs=1e-6)
 
 
 def test_an_arc_is_restored_from_its_interpolated_keyframes() -> None:
