@@ -11,7 +11,7 @@ from pathlib import Path
 
 import numpy as np
 from examples.formation import LEADER, SLOTS, Formation, scattered
-from movie import HEADING_LINE_M, save
+from movie import save
 from PIL import Image
 
 from dgorl import ClosedLoop, Configuration, LoopStep, se2
@@ -19,6 +19,7 @@ from dgorl.plotting.hypotheses import draw_ellipse, draw_hypotheses
 from dgorl.plotting.style import GREY, colors_of, picture
 
 FILE = Path(__file__).parents[1] / "images" / "formation.gif"
+HEADING_LINE_M = 0.9
 EGO, SECONDS, TRAIL_S, HALF_WIDTH_M = "r2", 56.0, 12.0, 6.5
 
 
