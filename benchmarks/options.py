@@ -28,7 +28,7 @@ class Options:
         return range(self.first_seed, self.first_seed + (self.seeds or default_count))
 
     def reserved_seeds(self, default_count: int) -> range:
-        """Return the seeds of a benchmark whose figures the README repeats. They count from ``RESERVED_SEED``."""
+        """Return the seeds of a benchmark that gives headline figures. They count from ``RESERVED_SEED``."""
         return replace(self, first_seed=RESERVED_SEED + self.first_seed).seed_range(default_count)
 
     def scenario(self, scenario: Scenario, seed: int) -> Scenario:

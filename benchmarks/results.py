@@ -1,6 +1,7 @@
 """Measure DGORL and rewrite the tables of docs/results.md, docs/paper.md and benchmarks/RESULTS.md.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
+The README's table is then renewed from docs/results.md.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import re
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from math import inf
 from pathlib import Path
 
@@ -34,8 +36,10 @@ from benchmarks import (
     smoothing,
     speed,
     stalls,
+    summary,
     tags,
     teams,
+    whole_teams,
 )
 from benchmarks.options import Options
 from benchmarks.safeguards import worth
@@ -45,11 +49,14 @@ PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 PAPER_PAGE = PAGE.with_name("paper.md")
 FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
 CHANGELOG = Path(__file__).parents[1] / "CHANGELOG.md"
+README = CHANGELOG.with_name("README.md")
 SECTIONS: Mapping[str, Callable[[Options], str]] = {
+    "whole_teams": whole_teams.measure,
     "real": real_teams.measure,
     "recordings": recordings.measure,
     "teams": teams.measure,
     "situations": situations.measure,
+    "buildings": situations.measure_buildings,
     "smoothing": smoothing.measure,
     "every_update": every_update.measure,
     "paper": paper.measure,
@@ -68,9 +75,10 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "latency": live.measure,
     "memory": live.measure_memory,
 }
-IN_MANUAL = {"real", "shifts", "day", "situations", "speed"}
+IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update"}
+NEEDS_TRACKS = {"whole_teams", "real"}
 TIMED = {
     "site_maps",
     "claims",
@@ -106,8 +114,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         for name in given.only or SECTIONS:
             if name in NEEDS_DATA and options.data is None:
                 print(f"The section `{name}` is not measured, because no data folder was given.", file=sys.stderr)
-            elif name == "real" and not given.only and not options.tracks.exists():
-                print(f"The section `real` is not measured: run `make data` to fill {options.tracks}.", file=sys.stderr)
+            elif name in NEEDS_TRACKS and not given.only and not options.tracks.exists():
+                print(f"The section `{name}` is skipped: run `make data` to fill {options.tracks}.", file=sys.stderr)
             else:
                 rewrite_section(given.page or page_of(name), name, options)
     except (dgorl.DgorlError, OSError) as error:
@@ -132,6 +140,19 @@ def rewrite_section(page: Path, name: str, options: Options) -> None:
     text += f" {_environment()}" if name in TIMED else ""
     _write_section(page, name, text)
     print(text, flush=True)
+    if page == PAGE:
+        _write_section(README, "summary", summarize_results())
+
+
+def summarize_results() -> str:
+    """Return the README's table for the present page of results. Nothing is measured."""
+    return summary.summarize(partial(read_section, PAGE))
+
+
+def read_section(page: Path, name: str) -> str:
+    """Return the text between the two markers of a section."""
+    _, text, _ = _split_page(page, name)
+    return text.strip()
 
 
 def _version() -> str:
@@ -141,18 +162,19 @@ def _version() -> str:
 
 
 def _write_section(page: Path, name: str, text: str) -> None:
-    before, after = _split_page(page, name)  # Another run may have rewritten other sections in the meantime.
+    before, _, after = _split_page(page, name)  # Another run may have rewritten other sections in the meantime.
     with atomic_file(page) as staged:
         staged.write_text(f"{before}\n\n{text}\n\n{after}", encoding="utf-8")
 
 
-def _split_page(page: Path, name: str) -> tuple[str, str]:
-    """Return the text up to a section's opening marker, and the text from its closing marker on."""
+def _split_page(page: Path, name: str) -> tuple[str, str, str]:
+    """Return the text up to a section's opening marker, the section, and the text from its closing marker on."""
     begin, end = f"<!-- begin generated: {name} -->", f"<!-- end generated: {name} -->"
     before, _, rest = page.read_text(encoding="utf-8").partition(begin)
     if end not in rest:
         raise dgorl.DgorlError(f"{page}: the markers `{begin}` and `{end}` are missing. Restore them.")
-    return before + begin, rest[rest.index(end) :]
+    section, _, after = rest.partition(end)
+    return before + begin, section, end + after
 
 
 def _command(name: str, options: Options) -> str:

@@ -45,6 +45,7 @@ SITUATIONS = (
     Situation("One robot stalls", "stalled", 12),
     Situation("8 to 20 robots", "large", 8),
 )
+BUILDINGS = (Situation("Without a site map", "no_map", 24), Situation("With the site map", "right_map", 24))
 HEADER = (
     "Situation",
     "Initialization (s)",
@@ -72,15 +73,20 @@ class Sums(NamedTuple):
     outcome: Outcome
 
 
-def measure(options: Options) -> str:
-    """Return the table of all situations, with unknown initial poses."""
+def measure(options: Options, situations: Sequence[Situation] = SITUATIONS) -> str:
+    """Return the table of some situations, with unknown initial poses."""
     rows = []
     with ProcessPoolExecutor(os.cpu_count(), initializer=threadpool_limits, initargs=(1,)) as pool:
-        for each in SITUATIONS:
+        for each in situations:
             numbers = [RESERVED_ROUND * ROUND_SPAN + seed for seed in options.seed_range(each.teams)]
             teams = list(pool.map(partial(replay_team, each.family, options.seconds), numbers))
             rows.append([each.label, *describe(teams)])
     return f"{table(HEADER, rows)}\n\nParentheses give 95 % bootstrap intervals over the teams."
+
+
+def measure_buildings(options: Options) -> str:
+    """Return the table of the same small teams without and with a site map."""
+    return measure(options, BUILDINGS)
 
 
 def replay_team(family: str, seconds: float, team_number: int) -> Sums:

@@ -52,6 +52,12 @@ def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n".join([first, "|---" * len(header) + "|", *others])
 
 
+def read_table(text: str) -> dict[str, dict[str, str]]:
+    """Return the cells of the only Markdown table in a text, by the first cell of their row and by their column."""
+    rows = [line.strip("| ").split(" | ") for line in text.splitlines() if line.startswith("| ")]
+    return {row[0]: dict(zip(rows[0], row, strict=True)) for row in rows[1:]}
+
+
 def describe_seeds(seeds: range) -> str:
     """Return a sentence that names the seeds."""
     return f"Seed {seeds[0]}." if len(seeds) == 1 else f"Seeds {seeds[0]} to {seeds[-1]}, pooled."

@@ -101,13 +101,18 @@ def test_the_scores_are_printed(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_measuring_rewrites_the_results_unless_another_page_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(real_teams, "PLATFORMS", {"cart": replace(PLATFORMS["upf"], seconds=6, is_fitted=False)})
+    cart = replace(PLATFORMS["upf"], seconds=6, is_fitted=False, has_gyro_or_camera=False)
+    monkeypatch.setattr(real_teams, "PLATFORMS", {"cart": cart})
     monkeypatch.setattr(real_teams, "RADIOS", ["biased"])
     monkeypatch.setattr(results, "PAGE", Path(shutil.copy(results.PAGE, ".")))
-    arguments, row = ["--only", "real", "--tracks", ".", "--seeds", "1"], "| Gyro or camera, held out | 1 |"
+    monkeypatch.setattr(results, "README", Path(shutil.copy(results.README, ".")))
+    readme = results.README.read_text()
+    arguments, row = ["--only", "real", "--tracks", ".", "--seeds", "1"], "| Wheels only, held out | 1 |"
     results.main([*arguments, "--page", shutil.copy(results.PAGE, "trial.md")])
     assert row not in read_section(results.PAGE)
+    assert results.README.read_text() == readme
     results.main(arguments)
+    assert "#teams-of-real-robots) | – m | 0 % | 0 of 1 |" in results.README.read_text()
     assert row in read_section(results.PAGE)
     assert "Each of the 1 platforms has 1 teams." in read_section(results.PAGE)
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from benchmarks import faults, results
+from benchmarks import faults, results, summary
 from benchmarks.scoring import score
-from benchmarks.tables import median_with_interval
+from benchmarks.tables import median_with_interval, read_table, table
 
-from dgorl import Scenario, Status, simulate
+from dgorl import DgorlError, Scenario, Status, simulate
 from dgorl.evaluation.records import PairRecord
 from dgorl.logs.writer import write_folder
 
@@ -41,14 +41,39 @@ def test_each_section_stands_once_on_its_own_page() -> None:
     assert sorted(marked) == [(name, results.page_of(name)) for name in sorted(results.SECTIONS)]
 
 
-def test_the_figures_of_the_readme_stand_in_the_tables_that_it_links() -> None:
-    root = results.CHANGELOG.parent
-    rows = re.findall(r"^\| \[.*\]\((.*)#(.*)\) \| (.*) \|$", (root / "README.md").read_text(), re.MULTILINE)
-    assert rows
-    for path, anchor, answer in rows:
-        sections = (root / path).read_text().split("\n## ")
-        (section,) = (each for each in sections if each.partition("\n")[0].lower().replace(" ", "-") == anchor)
-        assert all(f"| {figure} " in section for figure in re.findall(r"\d[\d.]*(?: \(.*?\))?", answer)), answer
+def test_the_table_of_the_readme_is_up_to_date() -> None:
+    assert results.read_section(results.README, "summary") == results.summarize_results()
+
+
+def test_each_row_of_the_readme_links_to_its_table() -> None:
+    parts = {
+        text.partition("\n")[0].lower().replace(" ", "-"): text for text in results.PAGE.read_text().split("\n## ")
+    }
+    for row in summary.ROWS:
+        assert f"begin generated: {row.section} " in parts[row.anchor]
+
+
+def test_the_readme_gets_plain_figures_from_unknown_poses() -> None:
+    header = ("Platforms", "Teams", "Median RMSE (m)", "Located (%)", "Teams misled")
+    text = table(
+        header, [(row.label, "16", "1.45 (0.99 to 1.80) / 1.20", "64.8 / 76", "4 / 6") for row in summary.ROWS]
+    )
+    assert summary.summarize(lambda _: text).endswith("| 1.45 m | 65 % | 4 of 16 |")
+
+
+def test_a_missing_row_names_the_section_to_measure() -> None:
+    with pytest.raises(DgorlError, match="--only whole_teams"):
+        summary.summarize(lambda _: "")
+
+
+def test_the_runs_of_a_whole_team_are_pooled(page: Path, tmp_path: Path) -> None:
+    log = simulate(Scenario(robots=2, steps=6, area=20.0, sensors=("range",)))
+    for name in ("tiers/run1", "upf/run1", "upf/run2"):
+        write_folder(log, tmp_path / "teams" / name)
+    results.main(["--page", str(page), "--only", "whole_teams", "--tracks", str(tmp_path)])
+    rows = read_table(results.read_section(page, "whole_teams"))
+    assert list(rows) == ["TIERS", "UPF", "UPF, `run1`", "UPF, `run2`"]
+    assert rows["UPF"]["Teams misled"] == "0 of 2"
 
 
 def test_scores_match_their_definitions(pair: PairRecord) -> None:
@@ -85,14 +110,14 @@ def test_only_the_measured_section_is_rewritten(page: Path, tmp_path: Path) -> N
 
 def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_path: Path) -> None:
     before = page.read_text()
-    for section, message in (("recordings", "contains none of"), ("real", "Run `make data`")):
+    for section, message in (("recordings", "contains none of"), ("real", "make data"), ("whole_teams", "make data")):
         with pytest.raises(SystemExit, match=message):
             results.main(["--page", str(page), "--data", str(tmp_path), "--tracks", str(tmp_path), "--only", section])
     assert page.read_text() == before
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("section", ["teams", "situations", "paper", "claims", "faults", "tags"])
+@pytest.mark.parametrize("section", ["teams", "situations", "buildings", "paper", "claims", "faults", "tags"])
 def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()
