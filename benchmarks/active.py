@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from itertools import product
 from math import floor, inf, nan
 
 import numpy as np
@@ -119,17 +118,17 @@ def journey(loop: ClosedLoop, controller: Formation, seconds: float = inf) -> Jo
 
 def _starts(seeds: range, seconds: float) -> str:
     rows, seconds = [], min(seconds, LONGEST_START_S)
-    for (when, delay), (odometry, configuration) in product(DELAYS, ODOMETRY):
-        loops = [(ClosedLoop(scattered(2, seed), configuration, seed), 0.5 + seed % 10 * delay) for seed in seeds]
+    for when, delay in DELAYS:
+        loops = [(ClosedLoop(scattered(2, seed), Configuration(), seed), 0.5 + seed % 10 * delay) for seed in seeds]
         planned = [start(loop, follow_maneuvers, seconds, wait) for loop, wait in loops]
         random = [start(loop, drive_at_random(loop.seed), seconds, wait) for loop, wait in loops]
         for motion, runs in (("Maneuvers", planned), ("Random driving", random)):
             times = [run.seconds for run in runs]
             ratio = np.mean(times) / np.mean([run.seconds for run in random])
             cells = number(np.mean(times), 1), number(max(times), 1), number(ratio)
-            rows.append([motion, when, odometry, *cells, number(min(run.closest for run in runs))])
+            rows.append([motion, when, *cells, number(min(run.closest for run in runs))])
     times_header = "Mean time until tracked (s)", "Longest (s)", "Mean ÷ random driving"
-    return table(("Two robots follow", "Start", "Odometry type", *times_header, "Closest approach (m)"), rows)
+    return table(("Two robots follow", "Start", *times_header, "Closest approach (m)"), rows)
 
 
 def _journeys(seeds: range, seconds: float) -> str:

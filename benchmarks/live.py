@@ -5,10 +5,9 @@ from __future__ import annotations
 import os
 import sys
 import tempfile
-import time
 from collections import deque
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from subprocess import PIPE, Popen
 
@@ -19,7 +18,7 @@ from tests.support.live.memory import Air
 from benchmarks import live_agent
 from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
-from dgorl import Configuration, Localizer, Scenario, simulate
+from dgorl import Configuration, Scenario, simulate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
 from dgorl.live.fleet import fleet as fleets
 from dgorl.live.gossip.gossip import Gossip
@@ -43,37 +42,16 @@ LATENCY_CASES = (
     ("UWB", "50 % loss, 300 ms", UWB, BAD_LINK),
     ("RSSI", "no loss, 5–20 ms", Scenario(steps=240), GOOD_LINK),
 )
-MEMORY_CASES = (
-    ("5 robots, UWB and updates at 2 Hz", replace(UWB, steps=2400), 0.5, 4),
-    ("2 robots, UWB at 1 Hz, updates at 0.2 Hz", replace(UWB, robots=2, period=1.0, steps=86_400), 5.0, 1),
-)
-"""The description, the scenario, the update period in seconds, and the network polls per second of each run."""
-MEMORY_SHARES = (0.1, 0.25, 0.5, 0.75, 1.0)
 POLLS_PER_SECOND = 32
 EGO = "r1"
 
 
 def measure(options: Options) -> str:
-    """Return the tables of update latency, of the cost of a prediction, and of memory."""
+    """Return the table of update latency."""
     seeds = options.seed_range(SEEDS)
     header = ("Sensor", "Network", "Median (ms)", "99th percentile (ms)", "Ratio", "Slowest (ms)", "CPU (%)")
     latency = table(header, _latency_rows(options, seeds))
-    columns = ("Median `update` (ms)", "Median `predict` (ms)", "Ratio")
-    prediction = table(columns, [_prediction_row([options.scenario(UWB, seed) for seed in seeds])])
-    return f"{latency}\n\n{prediction}\n\n{describe_seeds(seeds)}"
-
-
-def measure_memory(options: Options) -> str:
-    """Return the table of an agent's peak memory during a long run at the usual rates, and a day at low rates."""
-    rows = []
-    for name, scenario, period, polls_per_second in MEMORY_CASES:
-        shortened = options.scenario(scenario, options.first_seed)
-        log = simulate(shortened)
-        configuration = replace(log.settings(), period=period)
-        peaks = run_agent(log, configuration, GOOD_LINK, polls_per_second).peaks_mb
-        cells = (number(peaks[max(round(share * len(peaks)), 1) - 1], 1) for share in MEMORY_SHARES)
-        rows.append([name, f"{shortened.duration / 3600:.3g}", *cells])
-    return table(("Team", "Run (h)", *(f"After {share:.0%} (MB)" for share in MEMORY_SHARES)), rows)
+    return f"{latency}\n\n{describe_seeds(seeds)}"
 
 
 def _latency_rows(options: Options, seeds: range) -> Iterator[list[str]]:
@@ -84,24 +62,6 @@ def _latency_rows(options: Options, seeds: range) -> Iterator[list[str]]:
         median, p99, slowest = 1e3 * np.percentile(np.concatenate([run.latencies_s for run in runs]), (50, 99, 100))
         load = 100 * sum(run.cpu_s for run in runs) / sum(each.duration for each in scenarios)
         yield [sensor, network, *(number(value, 1) for value in (median, p99, p99 / median, slowest, load))]
-
-
-def _prediction_row(scenarios: list[Scenario]) -> list[str]:
-    """Time each update of a ``Localizer`` and the first prediction after it, which finds the CPU's caches cold."""
-    seconds = []
-    for scenario in scenarios:
-        log = simulate(scenario)
-        localizer = Localizer(EGO, log.settings())
-        for measurement in log.measurements:
-            localizer.add(measurement)
-        for now in scenario.period * np.arange(1, scenario.steps + 1):
-            began = time.process_time()
-            localizer.update(now)
-            updated = time.process_time()
-            localizer.predict(now + scenario.period / 2)
-            seconds.append((updated - began, time.process_time() - updated))
-    update, predict = 1e3 * np.median(seconds, axis=0)
-    return [number(update), number(predict), number(predict / update)]
 
 
 @dataclass

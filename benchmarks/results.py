@@ -73,7 +73,6 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "speed": speed.measure,
     "prediction": prediction.measure,
     "latency": live.measure,
-    "memory": live.measure_memory,
 }
 IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "speed"}
 """The sections of ``PAGE``."""
@@ -89,7 +88,6 @@ TIMED = {
     "speed",
     "prediction",
     "latency",
-    "memory",
 }
 """The sections whose figures depend on the machine."""
 
