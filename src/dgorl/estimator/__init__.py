@@ -3,8 +3,8 @@
 - ``pipeline``: the paper's Algorithm 3, from one checkpoint to the next.
 - ``following``: the pipeline's tracking steps.
 - ``evidence``: the pipeline's tests, which only report what they find.
-- ``life_cycle``: the state of each robot and of its fixes, with one table of transitions each.
-- ``removal``: removes robots, and whatever their evidence has made worthless.
+- ``life_cycle``: the state of each robot and of its fixes, with one table of transitions each, and one of losses.
+- ``removal``: removes robots from a checkpoint, and whatever their evidence has made worthless.
 - ``world_frame``: the record of the world frame, and the table by which world poses are given up.
 - ``parting``: divides a component whose groups have lost contact, and keeps their coarse poses in a coasting track.
 - ``search``: the pipeline's search step, whose merges start new tracks.

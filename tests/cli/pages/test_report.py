@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import re
 from collections.abc import Iterator
 from dataclasses import replace
@@ -255,3 +256,19 @@ def test_the_demo_shows_its_racks_and_every_candidate(browser: Browser, dgorl: D
           });
         }""")
         assert set(hidden_by_update) == {0}
+
+
+def test_a_trace_is_written_and_drawn_with_the_events(browser, dgorl, tmp_path):
+    write_folder(simulate(Scenario(robots=3, steps=30, area=15, sensors=("range",))), tmp_path / "log")
+    done = dgorl("run", tmp_path / "log", "--initial", "known", "--trace", "--out", tmp_path / "out")
+    assert done.returncode == 0, done.stderr
+    rows = csv.DictReader((tmp_path / "out/innovations.csv").read_text().splitlines())
+    written = [float(row["innovation"]) for row in rows if {row["robot"], row["peer"]} == {"r1", "r3"}]
+    assert len(written) > 10
+    assert (tmp_path / "out/weights.csv").exists()
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
+        ready(page).locator("#egos button", has_text="r1").click()
+        page.locator("#peers .name", has_text="r3").click()
+        drawn = page.evaluate("() => Array.from(report.innovationChart.dots.source.data.value)")
+        assert sorted(drawn) == pytest.approx(sorted(written), abs=0.005)
+        assert re.search(r"transition\s+known\s+proven", text(page, "#event-list"))
