@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Range, YawRate
+from dgorl import Configuration, Range, Scenario, YawRate, simulate
 from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
 from dgorl.diagnostics.repairs.candidates import list_repairs, raised_antenna
 from dgorl.diagnostics.repairs.excerpts import choose_windows
@@ -138,3 +138,10 @@ def test_an_offset_of_all_ranges_is_suspected_without_a_repair(offset: float, ex
 def test_an_antenna_delay_of_zero_is_repaired() -> None:
     log = with_mistakes(wired_team(3, 60.0, 0), change(Range, None, range=lambda m: m.range + 154.0))
     assert try_repairs(log, Configuration()).settings == {"ranging": {"offset": pytest.approx(-154.0, abs=1.0)}}
+
+
+@pytest.mark.long
+def test_a_kidnapping_gets_no_range_offset():
+    team = Scenario(robots=3, sensors=("range",), area=12, steps=120, seed=1, teleport="r3@30:4")
+    log = simulate(replace(team, odometry_type="differential", declare_odometry=True))
+    assert "devices" not in try_repairs(log, log.settings()).settings

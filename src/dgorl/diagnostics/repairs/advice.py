@@ -182,6 +182,10 @@ def _prove(search: Search) -> Proof:
         return Proof.CONFIRMED
     gains = [new.gain_over(old) for new, old in zip(search.fits, search.unrepaired, strict=True)]
     is_fact = all(mistake.repair.when is When.FACT for mistake in search.mistakes)
+    # A repair under which sound ranges look blocked suits only a part of the log, such as that after a kidnapping.
+    blocks_ranges = least_clear_share(search.fits) < TUNING.clear_shares[0]
+    if blocks_ranges and overall_grade(search.unrepaired) is Grade.GOOD and not is_fact:
+        return Proof.REFUTED
     # Any odometry fits better than none, so a speed above the limit is real only if it lets the estimator locate.
     must_improve = (grade is Grade.STRAINED and not is_fact) or bool(search.change.maximum_speeds)
     return prove_by_replay(search.windows[int(np.argmax(gains))], search.change, must_improve=must_improve)
@@ -223,7 +227,7 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     what = f"the ranges{f' of {culprit}' * bool(culprit)} do not fit the odometry, and no repair explains that"
     advice = (
         "check the encoders, the clocks and the radios' names, look for obstacles, slipping wheels and wrong antenna "
-        "positions, and let `dgorl calibrate` measure the noise; among racks and walls, set `site_map`"
+        "positions, and let `dgorl calibrate` measure the noise; among racks, with world poses, set `site_map`"
     )
     yield Finding(AREA, Level.PROBLEM if grade is Grade.MISFIT else Level.WARNING, what, advice)
 
