@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
-from dgorl.io.text import counted
+from dgorl.io.text import counted, quoted
 from dgorl.logs.log import Log
 from dgorl.logs.text import with_location
 from dgorl.measurements import Bearing, Displacement, Fix, Height, Odometry, Range, RelativePose, Rssi, YawRate
@@ -32,6 +33,22 @@ MOST_LISTED = 8
 """The printed summary lists at most this many reasons for skipping data, and this many unread files."""
 
 
+class UnusedColumns(NamedTuple):
+    """The columns of a file that are not read. ``alike`` pairs some with a missing column that they resemble."""
+
+    path: Path
+    names: Sequence[str]
+    alike: Sequence[tuple[str, str]]
+
+    def describe(self) -> str:
+        """Return the note for the user."""
+        more = f" and {len(self.names) - 6} more" if len(self.names) > 6 else ""
+        names = ", ".join(map(quoted, self.names[:6])) + more
+        alike = (pair for pair in self.alike if pair[0] in self.names)
+        hints = "".join(f" To use {quoted(name)} as `{column}`, rename it." for name, column in alike)
+        return f"{self.path.name}: these columns are not used: {names}.{hints}"
+
+
 class ReadReport:
     """Collects what a log reader leaves out, assumes or does not read, so that the user can be told."""
 
@@ -39,6 +56,7 @@ class ReadReport:
         self.unread: dict[str, str] = {}
         self.faults: list[SensorFault] = []
         self._notes: dict[str, None] = {}
+        self._unused: UnusedColumns | None = None
         self._left_out: dict[tuple[str, Path], tuple[int, int]] = {}
 
     def leave_out(self, reason: str, path: Path, line: int, count: int = 1) -> None:
@@ -49,6 +67,19 @@ class ReadReport:
     def note(self, sentence: str) -> None:
         """Record an assumption that the reader made, as a sentence for the user. Duplicates are ignored."""
         self._notes[sentence] = None
+
+    def note_unused(self, columns: UnusedColumns) -> None:
+        """Record the columns of a table that are not read."""
+        self._unused = columns
+        self.note(columns.describe())
+
+    def withdraw_used(self, other: ReadReport) -> None:
+        """Take back the note on those columns of the last table that a second reading, reported in ``other``, uses."""
+        if self._unused is None:
+            return
+        self._notes.pop(self._unused.describe(), None)
+        if names := [name for name in self._unused.names if other._unused and name in other._unused.names]:
+            self.note_unused(self._unused._replace(names=names))
 
     def include(self, other: ReadReport) -> None:
         """Add the skipped rows, notes and unread files of another report to this one."""

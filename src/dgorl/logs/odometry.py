@@ -52,14 +52,16 @@ def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> 
             if _shows_motion(other := read_table(path, others, second_trial := ReadReport())):
                 table, trial = other, second_trial
     elif table.layout is layouts.HELD_TWISTS or table.layout in layouts.POSES:
+        second_trial = ReadReport()
         try:
-            other = read_table(path, layouts.POSES if "v" in table else [layouts.HELD_TWISTS], ReadReport())
+            other = read_table(path, layouts.POSES if "v" in table else [layouts.HELD_TWISTS], second_trial)
         except HeaderError:
             pass
         except LogError as error:  # The second form only serves as a check, so the file is usable without it.
             report.note(f"The twists are not compared with the poses: {error}.")
         else:
             if np.array_equal(other.lines, table.lines):
+                trial.withdraw_used(second_trial)
                 table = replace(table, numbers={**other.numbers, **table.numbers}, units={**other.units, **table.units})
     report.include(trial)
     return table

@@ -23,7 +23,7 @@ from numpy.typing import NDArray
 
 from dgorl.errors import LogError
 from dgorl.io.text import brief, quoted
-from dgorl.logs.account import ReadReport
+from dgorl.logs.account import ReadReport, UnusedColumns
 from dgorl.logs.cells import CellError, DateKind, NumberFormat, is_missing, parse_date
 from dgorl.logs.columns import Column, Layout, Match, is_complete, match_header, split_unit, unit_of
 from dgorl.logs.text import CHUNK_LINES, Row, line_blocks, parse_columns
@@ -469,15 +469,9 @@ class _Reader:
         used = set(self._positions.values())
         unused = [name for position, name in enumerate(header.names) if name and position not in used]
         if unused and header.line:
-            more = f" and {len(unused) - 6} more" if len(unused) > 6 else ""
-            names = ", ".join(map(quoted, unused[:6])) + more
             missing = [column for column in header.layout.columns if column not in header.matches]
-            hints = "".join(
-                f" To use {quoted(name)} as `{column.name}`, rename it."
-                for column in missing
-                for name in filter(column.looks_like, unused)
-            )
-            self._report.note(f"{self._path.name}: these columns are not used: {names}.{hints}")
+            alike = [(name, column.name) for column in missing for name in filter(column.looks_like, unused)]
+            self._report.note_unused(UnusedColumns(self._path, unused, alike))
 
     def _append(self, fields: list[str], line: int) -> None:
         self._rows.append(fields)

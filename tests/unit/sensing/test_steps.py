@@ -176,3 +176,8 @@ def test_sound_poses_bridge_a_gap_in_the_twists_beside_them(tmp_path, positions,
     assert all(a.end == b.start for a, b in pairwise(steps)) == is_bridged
     end = dead_reckon(steps).positions_at(TIMES[-1:]) @ [1, 1j]
     assert (abs(end[0] - POSITION[-1]) < 0.05) == is_bridged
+
+
+def test_neither_form_is_called_unused(tmp_path):
+    assert not [note for note in read(tmp_path).notes if "not used" in note]
+    assert "r1_odom.csv: these columns are not used: `battery`." in read(tmp_path, battery=V).notes
