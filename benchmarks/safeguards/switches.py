@@ -64,7 +64,7 @@ SWITCHES: Mapping[str, Switch] = {
     "same": _bypass(
         "The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True), MISLEADING
     ),
-    "strayed": _bypass("The refusal of a replay", "admission.admit:_has_strayed", _always(False), MISLEADING),
+    "strayed": _bypass("The refusal of a replay", "admission.admit:_find_strays", _always([]), MISLEADING),
     "challenge": _bypass(
         "The challenge", "evidence.challenges:challenge", _always(None), ("kidnapped", "moved", "wrong_start")
     ),

@@ -55,7 +55,7 @@ def frame(log: Log, estimate: Estimate, start: float) -> Image.Image:
         axes.set(xlim=(-1.8, 8.2), ylim=(-1.5, 8.5), aspect="equal")
         axes.set_axis_off()
         figure.text(
-            0.62, 0.92, f"Estimate of robot {EGO} after {estimate.stamp - start:.0f} s", size=10.5, weight="bold"
+            0.62, 0.92, f"Estimate by robot {EGO} after {estimate.stamp - start:.0f} s", size=10.5, weight="bold"
         )
         for row, name in enumerate(name for name in log.members if name != EGO):
             figure.text(0.62, 0.83 - 0.065 * row, describe_peer(estimate, name, truth), color=colors[name], size=10)

@@ -27,6 +27,8 @@ class EventKind(Enum):
     """A robot has another state in its life cycle."""
     REMOVAL = auto()
     PARTING = auto()
+    DISCONTINUITY = auto()
+    """The odometry of a robot continues in a new segment, which has no pose."""
     SOURCE = auto()
     """The fixes of a robot have another state in theirs."""
     WORLD = auto()

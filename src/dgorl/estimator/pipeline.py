@@ -14,7 +14,13 @@ from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.evidence.challenges import run_challenges
 from dgorl.estimator.evidence.disputes import find_verdicts, settle_disputes
-from dgorl.estimator.evidence.tracked import find_given, report_doubts, report_faults, report_members
+from dgorl.estimator.evidence.tracked import (
+    find_given,
+    report_discontinuities,
+    report_doubts,
+    report_faults,
+    report_members,
+)
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
@@ -55,6 +61,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
     """Run the steps of one checkpoint. ``applied_to`` shows with whose sensor models each reads the measurements."""
     step = Step.at(previous.applied_to(view), now)
     given = find_given(step)
+    report_discontinuities(step)
 
     with stage(FORMATION):  # Stage 1 consists of Algorithms 1 and 2.
         formation = form_graph(step.view, step.low, now)

@@ -22,7 +22,7 @@ REPORTED_OUTLIER_FRACTION = 0.15
 MIN_MEASUREMENTS = 20
 """A link with fewer measurements than this is not reported."""
 
-SET_SITE_MAP = "set `site_map` to the occupancy map of the racks and walls"
+SET_SITE_MAP = "set `site_map` to the occupancy map of the racks and walls if the team has fixes or anchors"
 HARMFUL_BLOCKED_SHARE = 1 / 3
 """From this share of blocked ranges on, errors can reach meters and the ellipses are too small."""
 

@@ -11,7 +11,7 @@ from dgorl.io.dates import date_suffix
 Overturned = Mapping[str, Sequence[Sequence[float]]]
 """For each robot, the times in seconds at which it was merged, each with the time at which that was taken back."""
 
-ADVICE = "poses in between may have been wrong, and events.csv lists the decisions"
+ADVICE = "either its poses were wrong, or a robot was moved meanwhile; events.csv names the contradicted robots"
 MOST_NAMED = 5
 
 

@@ -9,6 +9,7 @@ import pytest
 from dgorl import Fix, Range, localize
 from dgorl.estimator.admission.admit import Admission, Origin, Refusal
 from dgorl.estimator.events import Event, EventKind
+from dgorl.estimator.evidence.tracked import Discontinuity
 from dgorl.estimator.expansion.challenge import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
 from dgorl.estimator.life_cycle.losses import UrgentEvidence
@@ -22,6 +23,7 @@ from dgorl.evaluation.records import collect
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.live.agent.decision_log import DecisionLog
+from dgorl.measurements import Movement
 from tests.docs.pages import ROOT
 from tests.support.errands import circles, errand_log
 from tests.support.fixes import adding, circling
@@ -72,6 +74,15 @@ def test_a_kidnapped_robot_is_suspected_and_removed_and_an_overturned_merge_woul
     assert not find_suspicions(records.between_robots(), {"r3": [[5.0, 30.0]]})
 
 
+@pytest.mark.parametrize("end", [10.0, 12.0])
+def test_a_gap_in_the_odometry_is_reported_once(end):
+    log = circling(24)
+    kept = (m for m in log.measurements if not (isinstance(m, Movement) and m.robot == "r2" and 8.0 <= m.start < end))
+    events = run(replace(log, measurements=tuple(kept))).events
+    (gap,) = (each for each in events if each.kind is EventKind.DISCONTINUITY)
+    assert gap == Event(15.0, EventKind.DISCONTINUITY, ("r2",), Discontinuity.GAP, None, (("gap_s", end - 8.0),))
+
+
 def test_only_a_merge_that_was_never_proven_is_overturned():
     merged = transition(5.0, Evidence.ADMITTED, State.ON_TRIAL)
     contradicted = transition(50.0, Evidence.CONTRADICTED, State.SEARCHED)
@@ -119,4 +130,9 @@ def test_names_stay_text_in_the_table():
 def test_the_manual_explains_every_cause_and_result():
     page = (ROOT / "docs/reference/events.md").read_text("utf-8")
     enums = Admission, Origin, Refusal, Ruling, Veto, Evidence, State, SourceEvidence, SourceState, Scope, WorldEvidence
-    assert not [each for enum in (*enums, UrgentEvidence) for each in enum if f"`{each.name.lower()}`" not in page]
+    assert not [
+        each
+        for enum in (*enums, UrgentEvidence, Discontinuity)
+        for each in enum
+        if f"`{each.name.lower()}`" not in page
+    ]

@@ -107,7 +107,7 @@ def test_a_replay_must_end_near_the_solution_of_the_search(monkeypatch, stray_m,
 
 
 def test_a_pair_whose_merge_is_refused_is_not_located(monkeypatch):
-    monkeypatch.setattr(admission, "_has_strayed", lambda *_: True)
+    monkeypatch.setattr(admission, "_find_strays", lambda *_: [(8.0, 1.25)])
     for estimate in estimates_of(errand_log([[circles(k, 32)] for k in range(3)]), [17.0, 22.0, 27.0, 32.0]):
         assert all(peer.status is Status.AMBIGUOUS and peer.hypotheses for peer in estimate.peers.values())
 

@@ -18,7 +18,7 @@ import numpy as np
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.handover import find_continued, hand_over, spread_by_calibration
 from dgorl.estimator.events import EventKind, report
-from dgorl.estimator.expansion.agreement import has_other_position
+from dgorl.estimator.expansion.agreement import find_other_positions
 from dgorl.estimator.graph.component import CoarsePose, Component
 from dgorl.estimator.graph.marginalization import prior_from_covariance
 from dgorl.estimator.sensors.statistics import STATISTICS
@@ -111,8 +111,9 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
         track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)
-    if _has_strayed(track, component, new):
-        return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED, sigma_m=_largest_sigma(component))
+    if strays := _find_strays(track, component, new):
+        shift_m, limit_m = max(strays)
+        return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED, shift_m=shift_m, limit_m=limit_m)
     _report_admission(proposal)
     return track
 
@@ -179,10 +180,10 @@ def _with_own_prior(component: Component, stamp: float) -> Component:
     return replace(component, priors=(prior,))
 
 
-def _has_strayed(track: Track, component: Component, new: Set[SegmentKey]) -> bool:
-    """Return whether a replay has ended with one of the ``new`` members far from the search's solution.
+def _find_strays(track: Track, component: Component, new: Set[SegmentKey]) -> list[tuple[float, float]]:
+    """Return the shifts in meters, with their limits, by which a replay has left the search's poses of ``new`` members.
 
     Both have used the same measurements. These then allow a curved set of poses, of which each has found only a part.
     """
     pairs = (pair for pair in combinations(component.segments, 2) if not new.isdisjoint(pair))
-    return any(has_other_position(component, track.component, pair) for pair in pairs)
+    return [each for pair in pairs for each in find_other_positions(component, track.component, pair)]

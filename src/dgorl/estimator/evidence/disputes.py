@@ -94,7 +94,7 @@ def judge_sources(sources: Sources, verdicts: Verdicts, removed: Set[SegmentKey]
 
 
 def _count_votes(verdicts: Verdicts) -> dict[str, float]:
-    return {"objecting": len(verdicts.objecting), "accepted": len(verdicts.accepted)}
+    return {"rejected": len(verdicts.wrong), "objecting": len(verdicts.objecting), "accepted": len(verdicts.accepted)}
 
 
 def _report(checkpoint: Checkpoint, evidence: WorldEvidence, verdicts: Verdicts, /, **numbers: float) -> Checkpoint:

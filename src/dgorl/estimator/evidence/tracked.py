@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Set
 from dataclasses import replace
+from enum import Enum, auto
+from itertools import pairwise
 from math import dist
 
 from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.graph.component import Step, find_links
 from dgorl.estimator.life_cycle.robots import TRACKED, Evidence, Record, Robots, State
@@ -18,6 +21,22 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.track import Track, clip, excess_of
 from dgorl.estimator.tracking.tuning import TRACKING
+
+
+class Discontinuity(Enum):
+    """Why a robot's odometry begins a new segment."""
+
+    GAP = auto()
+    NEW_EPOCH = auto()
+
+
+def report_discontinuities(step: Step) -> None:
+    """Report the robots whose odometry has left one segment for another since the previous checkpoint."""
+    keys = sorted((key for key in step.segments if not key.beacon), key=lambda key: (key.robot, key.begin))
+    for old, new in pairwise(keys):
+        if old.robot == new.robot and step.now - CHECKPOINT_INTERVAL <= new.begin < step.now:
+            cause = Discontinuity.GAP if old.epoch == new.epoch else Discontinuity.NEW_EPOCH
+            report(EventKind.DISCONTINUITY, [new], cause, gap_s=max(new.begin - step.segments[old].end, 0.0))
 
 
 def find_given(step: Step) -> set[SegmentKey]:

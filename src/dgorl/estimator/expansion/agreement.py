@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import repeat
 from typing import NamedTuple
 
 import numpy as np
@@ -86,16 +87,23 @@ def _accepted_sigma(apart: Array) -> float:
     return SEARCH.max_pair_sigma_ratio * max(float(np.hypot(*apart)), SEARCH.min_ratio_distance_m)
 
 
-def has_other_position(old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]) -> bool:
-    """Return whether a robot of a pair has moved, and sees the other one elsewhere in the ``new`` solution."""
-    return any(view.contradicts for view in _compare_views(old, new, pair))
+def find_other_positions(
+    old: Component, new: Component, pair: tuple[SegmentKey, SegmentKey]
+) -> list[tuple[float, float]]:
+    """Return the shift and its limit in meters, for each moved robot that sees the other elsewhere in ``new``."""
+    return [(view.shift_m, view.limit_m) for view in _compare_views(old, new, pair) if view.contradicts]
 
 
 class _View(NamedTuple):
-    """Whether one robot sees another at the same position in two solutions, and whether it has shown its heading."""
+    """How far apart one robot sees another in two solutions, and whether it has shown its heading."""
 
-    is_same: bool
+    shift_m: float
+    limit_m: float
     has_moved: bool
+
+    @property
+    def is_same(self) -> bool:
+        return self.shift_m <= self.limit_m
 
     @property
     def contradicts(self) -> bool:
@@ -110,9 +118,9 @@ def _compare_views(old: Component, new: Component, pair: tuple[SegmentKey, Segme
     poses = np.array([(past.poses[-1], present.at(past.last)) for past, present in ends])
     seen = se2.between(poses, poses[::-1])[..., :2]
     accuracy = _accepted_sigma(seen[0, 0])
-    is_same = np.hypot(*(seen[:, 0] - seen[:, 1]).T) <= accuracy
+    shifts = np.hypot(*(seen[:, 0] - seen[:, 1]).T)
     has_moved = [bool(np.ptp(past.poses[:, :2], axis=0).max() > accuracy) for past, _ in ends]
-    return list(map(_View, is_same.tolist(), has_moved))
+    return list(map(_View, shifts.tolist(), repeat(float(accuracy)), has_moved))
 
 
 def is_compact(optima: Optima) -> bool:

@@ -102,7 +102,8 @@ def challenge(
     price = SEARCH.contradiction_nats * (min(len(displaced), len(keys) - 1) if component.has_world else 1)
     if displaced:
         price += SEARCH.blocked_nats_per_s * max(_count_blocked(graph, held) - _count_blocked(graph, optima), 0)
-    rule = partial(report, EventKind.CHALLENGE, keys, gain_nats=gain, needed_nats=price, displaced=len(displaced))
+    needed = price if displaced else SEARCH.contradiction_nats
+    rule = partial(report, EventKind.CHALLENGE, keys, gain_nats=gain, needed_nats=needed, displaced=len(displaced))
     if not is_given_up and (not displaced or gain < price):
         rule(Ruling.SMALL_GAIN if displaced else Ruling.SAME_POSES)
         return None

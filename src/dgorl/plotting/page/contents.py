@@ -40,7 +40,8 @@ MAX_SERIES = 40
 """The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
 UNUSED_SITE_MAP = (
-    "Warning: the site map is not drawn or used, because nothing has a world pose; add fixes or surveyed anchors."
+    "Warning: the site map is not drawn, and its walls are not used, because nothing has a world pose; "
+    "add fixes or surveyed anchors, or remove the map."
 )
 STATUS_DIGITS = {status: str(digit) for digit, status in enumerate(Status)}
 

@@ -1,8 +1,8 @@
 // The estimator's events on the timeline, and the innovations of the selected link. decisions.py describes the data.
 
-const LISTED_EVENTS = 8;
+const LISTED_EVENTS = 14;
 const BOUND_SIGMAS = 3;
-const LINK_USE_COLORS = { clear: "ink", blocked: "warning", outlier: "bad", unused: "soft" };
+const LINK_USE_COLORS = { clear: "ink", blocked: "warning", outlier: "bad", unused: "truth" };
 const MEASUREMENT_UNITS = { range: "m", rssi: "dB", bearing: "rad" };
 
 /** One row of marks for each kind of event, and a table of the last events before the playhead. */
