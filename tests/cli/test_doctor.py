@@ -124,7 +124,7 @@ def test_a_poor_run_leads_to_the_doctor_whose_settings_correct_the_mistake(dgorl
     write_folder(with_mistakes(wired_team(seconds=40.0), swapped_radios("r2", "r3")), log)
     mine.write_text("period: 2.5\n")
     done = dgorl("run", log, "--config", mine, "--no-report", "--out", tmp_path / "before")
-    assert f"dgorl doctor {log} --write repairs.yaml" in " ".join(done.stdout.split())
+    assert f"dgorl doctor {log} --config {mine} --write repairs.yaml" in " ".join(done.stdout.split())
     done = dgorl("doctor", log, "--config", mine, "--write", repairs)
     assert done.returncode == 1
     assert "the radios of r2 and r3 are swapped" in done.stdout
