@@ -199,9 +199,10 @@ OdometryCalibration Mixture::calibration_of(const Hypothesis& h, int member) con
 
 Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
   const double heading = h.gaussian[heading_state(member)];
-  if (!has_world) return {h.position(member).x(), h.position(member).y(), wrap(heading)};
+  const Vector2 origin = h.pose(member).transform(-pivot_of(member));
+  if (!has_world) return {origin.x(), origin.y(), wrap(heading)};
   const Pose world = h.pose(size());
-  const Vector2 position = anchor + world.unrotate(h.position(member) - world.position());
+  const Vector2 position = anchor + world.unrotate(origin - world.position());
   return {position.x(), position.y(), wrap(heading - world.theta)};
 }
 

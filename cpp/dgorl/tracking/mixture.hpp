@@ -79,7 +79,8 @@ struct TrackedMember {
   OdometryRecord odometry_record = {};
   std::array<FixSource, 2> fix_sources = {};  // without and with a heading
   PoseOrigin pose_origin = {};
-  int turn_probe = kNoState;  // see first_turn.hpp
+  int turn_probe = kNoState;        // see first_turn.hpp
+  Vector2 pivot = Vector2::Zero();  // see pivots.hpp
 
   double fixed_at() const { return std::max(fix_sources[0].stamp, fix_sources[1].stamp); }
   // Returns whether a fix since a time [s] agrees with its pose.
@@ -219,6 +220,9 @@ struct Hypothesis {
   Pose pose(int pose) const {
     return {gaussian[x_state(pose)], gaussian[y_state(pose)], gaussian[heading_state(pose)]};
   }
+  double heading_variance(int pose) const {
+    return gaussian.covariance(heading_state(pose), heading_state(pose));
+  }
   void set_pose(int pose, const Vector2& position, double heading) {
     gaussian[x_state(pose)] = position.x();
     gaussian[y_state(pose)] = position.y();
@@ -248,6 +252,7 @@ struct Mixture {
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }
+  Vector2 pivot_of(int pose) const { return pose < size() ? members[pose].pivot : Vector2(0.0, 0.0); }
   const Hypothesis& best() const { return hypotheses.front(); }
   // Returns whether a member stays in its place under a hypothesis, whatever its odometry reports.
   bool stands(const Hypothesis& h, int member) const {

@@ -7,6 +7,7 @@
 #include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/observation.hpp"
 #include "dgorl/tracking/obstacles.hpp"
+#include "dgorl/tracking/pivots.hpp"
 
 namespace dgorl {
 namespace {
@@ -129,6 +130,8 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
       }
       poses.covariance.block<3, 3>(x_state(k), x_state(k)) =
           rotate_covariance(poses.mean[heading_state(k)], forecasts[k].covariance);
+      if (is_published && k < mixture.size())
+        poses.covariance.block<2, 2>(x_state(k), x_state(k)) += spread_around_antenna(h, component, k);
     }
     for (int i = 0; i < count_states(count); ++i) {
       h.gaussian.times(rows[i], product.data());

@@ -73,8 +73,10 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   };
   const int ahead = state(Calibration::kLag + 1), left = state(Calibration::kLag + 2);
   const Pose body(0.0, 0.0, own.heading);
+  const Vector2 pivot = mixture.pivot_of(place.member);
+  const Vector2 to_pivot = pivot.isZero(0.0) ? pivot : h.pose(place.member).rotate(pivot);
   const Vector2 arm = body.rotate(place.antenna + Vector2(g.value(ahead), g.value(left)));
-  const Vector2 position = h.position(place.member) + own.moved + arm;
+  const Vector2 position = h.position(place.member) - to_pivot + own.moved + arm;
 
   SensorPose out;
   out.pose = body;
@@ -86,11 +88,11 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   const Pose axes = denoised.heading == own.heading ? body : Pose(0.0, 0.0, denoised.heading);
   add(x, {1.0, 0.0}, 0.0);
   add(y, {0.0, 1.0}, 0.0);
-  add(heading, quarter_turn(denoised.moved + arm), 1.0);
+  add(heading, quarter_turn(denoised.moved + arm - to_pivot), 1.0);
   add(state(Calibration::kForward), denoised.moved, 0.0);
   if (!h.scaled.empty())  // The estimated lever arm grows with the team too, but a configured one does not.
-    add(mixture.scale_state, position - h.scaled[place.member] - denoised.moved - body.rotate(place.antenna),
-        0.0);
+    add(mixture.scale_state,
+        position + to_pivot - h.scaled[place.member] - denoised.moved - body.rotate(place.antenna), 0.0);
   add(state(place.turn_scale), own.turned * quarter_turn(arm), own.turned);
   for (const int each : {state(Calibration::kLag), mixture.state_of(delay)})
     add(each, -denoised.velocity - own.rate * quarter_turn(arm), -own.rate);
@@ -98,7 +100,8 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   add(left, axes.rotate({0.0, 1.0}), 0.0);
   const double factor = place.noise > 0.0 ? h.noise_factors(mixture.members[place.member]).x() : 0.0;
   out.rest = place.noise * square(factor) + square(place.detour) +
-             (own.moved + arm).squaredNorm() * std::min(0.5 * square(g.covariance(heading, heading)), 2.0);
+             (own.moved + arm - to_pivot).squaredNorm() *
+                 std::min(0.5 * square(g.covariance(heading, heading)), 2.0);
   return out;
 }
 

@@ -41,7 +41,7 @@ bool shows_heading(const Mixture& mixture, const Hypothesis& h, int member,
 
 bool split_heading(Mixture& mixture, std::size_t index, const std::vector<double>& speeds) {
   for (int k = 0; k < mixture.size(); ++k) {
-    const double variance = mixture.hypotheses[index].gaussian.covariance(heading_state(k), heading_state(k));
+    const double variance = mixture.hypotheses[index].heading_variance(k);
     if (!shows_heading(mixture, mixture.hypotheses[index], k, speeds) || variance <= kUnknownHeading)
       continue;
     std::vector<Part> parts;

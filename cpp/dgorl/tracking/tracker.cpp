@@ -10,6 +10,7 @@
 #include "dgorl/tracking/fixes.hpp"
 #include "dgorl/tracking/free_space.hpp"
 #include "dgorl/tracking/obstacles.hpp"
+#include "dgorl/tracking/pivots.hpp"
 #include "dgorl/tracking/reader.hpp"
 #include "dgorl/tracking/restarts.hpp"
 #include "dgorl/tracking/splitting.hpp"
@@ -76,7 +77,9 @@ std::vector<int> move_members(Mixture& mixture, const Component& component, doub
       member.stamp = until;
       if (is_keyframe(until)) (until < to ? at_keyframe : arrived).push_back(k);
     }
+    const std::vector<Vector2> pivots = reset_pivots(mixture);  // Odometry describes the origin.
     const std::vector<Vector3> motions = predict(mixture, steps);
+    move_pivots(mixture, pivots);
     for (int k = 0; k < mixture.size(); ++k) {
       moved[k] = moved[k] * Pose(motions[k].data());
       extend_recent_path(mixture, k, steps[k], motions[k]);
@@ -181,7 +184,8 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
     if (questions_wheels) try_recoveries(mixture, k, twist);
     try_creep(mixture, k, twist);
     if (!evidence.is_measured[k]) continue;
-    const double speed = sum.motion.head<2>().norm() * kKeyframesPerSecond;
+    const Vector2 swing = sum.motion.z() * quarter_turn(mixture.members[k].pivot);
+    const double speed = (sum.motion.head<2>() + swing).norm() * kKeyframesPerSecond;
     if (speed > kParkedSpeed) speeds[k] = speed;
     is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
     if (sum.moving == 0.0) continue;
@@ -321,6 +325,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   const auto is_used = [&](int a, int b, double stamp) {
     return !track.aside[a].holds_at(stamp) && !track.aside[b].holds_at(stamp);
   };
+  move_pivots(mixture, choose_pivots(mixture, component));
   begin_keyframe(track, component, keyframe, to);
   std::vector<Pose> expected = mean_poses(mixture);
   for (Tag& tag : track.tags) tag.branch();
@@ -351,6 +356,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   }
   if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
   count_jumps(track, expected, mean_poses(mixture));
+  reset_pivots(mixture);
   for (Tag& tag : track.tags) tag.conclude(to);
   confirm_restarted(mixture, time_of(keyframe));
   conclude_probes(mixture);

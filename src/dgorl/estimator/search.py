@@ -27,12 +27,12 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
     """Return the checkpoint after the search, with a track for each component that it has merged."""
     step = Step(view, {}, checkpoint.stamp)
     tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.robots.valid_from)
-    pivots = _find_pivots(Step.at(view, step.now), tracks)
-    of_tracks = (pivots.get(track.members[0], track.component) for track in tracks)
+    hubs = _find_hubs(Step.at(view, step.now), tracks)
+    of_tracks = (hubs.get(track.members[0], track.component) for track in tracks)
     components = sorted([*of_tracks, *singles], key=lambda each: each.segments)
     continued = tuple(each for each in checkpoint.hypothesis_sets if _has_same_frame(each, components))
     checkpoint = replace(checkpoint, hypothesis_sets=continued)
-    held = checkpoint.robots.excluded.union(pivots)
+    held = checkpoint.robots.excluded.union(hubs)
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
     with failures.guard(key for each in singles for key in each.segments):
@@ -49,7 +49,7 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 
-def _find_pivots(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Component]:
+def _find_hubs(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Component]:
     """Return the parked robot that is alone in the world frame of its fixes, as a component without that frame.
 
     Its peers can locate it, but they may be anywhere around it in the world. It must not merge until it drives.

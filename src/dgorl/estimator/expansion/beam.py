@@ -243,6 +243,7 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
     if needs_path_loss(step, graph):
         report_veto(Veto.UNKNOWN_PATH_LOSS, graph.keys)
         return []
+    optima = optima.at_pivots()
     probability, keys, body = probabilities(optima.mass), graph.keys, graph.body[graph.newest]
     may_be_flipped = _make_beacon_flip_test(step, graph, optima, probability)
     # Compare each pair in the frame of a robot that moves, because its heading is known.

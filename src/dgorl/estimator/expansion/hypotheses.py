@@ -103,11 +103,12 @@ def select_new_optima(known: Optima, found: Optima, limit: int) -> Optima:
 
 def concatenate_optima(a: Optima, b: Optima) -> Optima:
     """Concatenate two sets of optima, with those of ``a`` first."""
-    return Optima(*(np.concatenate(pair) for pair in zip(a.fields, b.fields, strict=True)))
+    return a.with_fields(np.concatenate(pair) for pair in zip(a.fields, b.fields, strict=True))
 
 
 def _rank_distinct(optima: Optima, merit: Array, limit: int, margin: float) -> list[int]:
     """Return the indices of the distinct optima, ordered by decreasing ``merit`` (B,)."""
+    optima = optima.at_pivots()
     order = np.argsort(-merit, kind="stable")
     order = order[merit[order] >= merit.max() - margin]
     fixed = np.diag(np.diag(optima.covariance[0]) == 0.0)  # A fixed pose has no variance and is the same in all optima.

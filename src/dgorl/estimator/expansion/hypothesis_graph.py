@@ -7,7 +7,7 @@ weak prior Π between the groups keeps the probability mass of each optimum fini
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from math import pi
@@ -49,15 +49,34 @@ class Optima:
     covariance: Array
     values: Array
     considered: Array
+    pivots: Array | None = None
+    """The pose (n, 3) on each robot about which it may be free to turn, unless these are all the origins."""
 
     @property
     def fields(self) -> tuple[Array, ...]:
-        """All arrays, in the order of the constructor's arguments."""
+        """The arrays with a row for each optimum, in the order of the constructor's arguments."""
         return self.poses, self.cost, self.mass, self.relative, self.covariance, self.values, self.considered
 
     def __getitem__(self, rows: Sequence[int]) -> Optima:
         pick = np.array(rows, dtype=np.int64)
-        return Optima(*(field[pick] for field in self.fields))
+        return self.with_fields(field[pick] for field in self.fields)
+
+    def with_fields(self, fields: Iterable[Array]) -> Optima:
+        """Return other optima of the same graph."""
+        poses, cost, mass, relative, covariance, values, considered = fields
+        return Optima(poses, cost, mass, relative, covariance, values, considered, self.pivots)
+
+    def at_pivots(self) -> Optima:
+        """Return the optima with the ``relative`` poses and the ``covariance`` of the pivots, for a comparison.
+
+        The origin of a parked robot lies anywhere on a circle around its antenna, and all that is one optimum.
+        """
+        if self.pivots is None:
+            return self
+        blocks = se2.adjoint(se2.inverse(self.pivots))
+        jacobian = np.einsum("ab,aij->aibj", np.eye(len(blocks)), blocks).reshape(self.covariance.shape[1:])
+        covariance = jacobian @ self.covariance @ jacobian.T
+        return replace(self, relative=se2.compose(self.relative, self.pivots), covariance=covariance, pivots=None)
 
 
 @dataclass(frozen=True)
@@ -82,6 +101,8 @@ class HypothesisGraph:
     calibration: OwnCalibration | None = None
     ties: tuple[Tie, ...] = ()
     """The coarse poses between bodies that have parted, which weigh the optima."""
+    pivots: Array | None = None
+    """Those of its optima."""
 
     @cached_property
     def _border(self) -> _core.Border | None:
@@ -144,7 +165,7 @@ class HypothesisGraph:
             logdet, covariance, considered = self._border.evidence(poses, values, *weak)
         relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
         mass = -cost - logdet / 2 + weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
-        return Optima(poses, cost, mass, relative, covariance, values, considered)
+        return Optima(poses, cost, mass, relative, covariance, values, considered, self.pivots)
 
     def drift(self) -> Drift:
         """Return the accumulated odometry uncertainty at every pose of the graph."""
@@ -209,7 +230,18 @@ def hypothesis_graph_of(
         np.array(weak, np.int64),
         np.array([sigma**-2, sigma**-2, pi**-2]),
         find_own_calibration(view, window, limit) if calibrates else None,
+        pivots=_find_pivots(view, window),
     )
+
+
+def _find_pivots(view: MeasurementView, window: Window) -> Array | None:
+    """Return the pivots (n, 3), which lie at the antennas of the robots that have not moved, or None if none does."""
+    pivots = np.zeros((len(window.layout), 3))
+    for pivot, key in zip(pivots, window.layout, strict=True):
+        antenna = view.mounted(key.robot)[""][:2]
+        if any(antenna) and not window.has_moved(key):
+            pivot[:2] = antenna
+    return pivots if pivots.any() else None
 
 
 def _find_largest_range(window: Window) -> float:
