@@ -67,12 +67,17 @@ void add_bearings(Graph& graph, nb::handle observer, nb::handle target, nb::hand
 }
 
 void add_prior(Graph& graph, std::int64_t reference, nb::handle members, nb::handle relative,
-               nb::handle information, nb::handle gradient) {
+               nb::handle information, nb::handle gradient, nb::handle pivots) {
   const Family f = family("prior", "members", members);
   const nb::ssize_t m = 3 * f.count;
   const Argument<double> h(f.name("information"), information, {m, m});
+  std::vector<Vector2> points;
+  if (!pivots.is_none()) {
+    const RowArgument<2> given = f.rows<2>("pivots", pivots);
+    for (nb::ssize_t k = 0; k < f.count; ++k) points.emplace_back(given.data() + 2 * k);
+  }
   graph.add_prior(reference, f.indices("members", members), f.rows<3>("relative", relative),
-                  Square(h.data(), m, m), RowArgument<1>(f.name("gradient"), gradient, m));
+                  Square(h.data(), m, m), RowArgument<1>(f.name("gradient"), gradient, m), std::move(points));
 }
 
 }  // namespace
@@ -102,7 +107,8 @@ void bind_adders(nb::class_<Graph>& graph) {
            "exponent"_a, "sigma"_a, "kernel"_a = none, "width"_a = 1.0)
       .def("add_bearings", &add_bearings, "observer"_a, "target"_a, "at_observer"_a, "at_target"_a,
            "bearing"_a, "sigma"_a, "kernel"_a = none, "width"_a = 1.0)
-      .def("add_prior", &add_prior, "reference"_a, "members"_a, "relative"_a, "information"_a, "gradient"_a);
+      .def("add_prior", &add_prior, "reference"_a, "members"_a, "relative"_a, "information"_a, "gradient"_a,
+           "pivots"_a = nb::none());
 }
 
 }  // namespace dgorl::bindings

@@ -175,12 +175,14 @@ class Graph:
         relative: ArrayLike,
         information: ArrayLike,
         gradient: ArrayLike,
+        pivots: ArrayLike | None = None,
     ) -> None:
         """Add a marginalization prior with the cost ½ δᵀHδ + gᵀδ, where δ_j = vec(Z_j⁻¹ X_ref⁻¹ X_j).
 
         ``reference`` is the index of the pose X_ref, or −1 for a prior on absolute poses. ``members`` (m,) are the
         indices of the poses X_j, and ``relative`` (m, 3) holds their linearization points Z_j relative to the
-        reference. ``information`` is the symmetric H (3m, 3m), and ``gradient`` is g (3m,).
+        reference. ``information`` is the symmetric H (3m, 3m), and ``gradient`` is g (3m,). ``pivots`` (m, 2) are those
+        of ``DensePrior``.
         """
     def optimize(
         self,

@@ -70,12 +70,19 @@ def bearing(
     return residual
 
 
-def displacement(reference: int, members: Array, relative: Array) -> Callable[[Array], Array]:
+def displacement(
+    reference: int, members: Array, relative: Array, pivots: Array | None = None
+) -> Callable[[Array], Array]:
     """Return the residual function of a prior: vec(Z_j⁻¹ X_ref⁻¹ X_j), stacked over the member poses j."""
 
     def residual(x: Array) -> Array:
         origin = x[reference] if reference >= 0 else np.zeros(3)
-        return se2.between(relative, se2.between(origin, x[members])).ravel()
+        delta = se2.between(relative, se2.between(origin, x[members]))
+        if pivots is not None:
+            arms = np.pad(pivots, ((0, 0), (0, 1)))
+            of_pivots = se2.between(arms, se2.compose(delta, arms))
+            delta = np.einsum("mij,mj->mi", se2.adjoint(arms), of_pivots)
+        return delta.ravel()
 
     return residual
 

@@ -70,9 +70,9 @@ class Twin:
             e = bearing(i[k], j[k], at_i[k], at_j[k], measured[k])
             self._scalar([i[k], j[k]], e, sigma[k], kernel, width)
 
-    def add_prior(self, reference, members, relative, information, gradient) -> None:
-        self.core.add_prior(reference, members, relative, information, gradient)
-        e = displacement(reference, members, relative)
+    def add_prior(self, reference, members, relative, information, gradient, pivots=None) -> None:
+        self.core.add_prior(reference, members, relative, information, gradient, pivots)
+        e = displacement(reference, members, relative, pivots)
         poses = [k for k in (reference, *members) if k >= 0]
         self.reference.factors.append(Factor(poses, e, information, gradient=gradient))
 

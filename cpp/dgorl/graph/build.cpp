@@ -222,7 +222,7 @@ void Graph::add_bearings(const Indices& observer, const Indices& target, const R
 }
 
 void Graph::add_prior(std::int64_t reference, const Indices& members, const Rows<3>& relative,
-                      const Square& information, const Column& gradient) {
+                      const Square& information, const Column& gradient, std::vector<Vector2> pivots) {
   const Eigen::Index m = members.size();
   const Arguments arguments(layout_, "prior", m);
   if (m == 0) reject("prior.members", "must not be empty");
@@ -243,6 +243,8 @@ void Graph::add_prior(std::int64_t reference, const Indices& members, const Rows
       if (!layout_.adjacent(a, b))
         reject("prior.members", "must be in one slot or in two adjacent occupied slots");
   arguments.finite("relative", relative);
+  for (const Vector2& pivot : pivots)
+    if (!pivot.allFinite()) reject("prior.pivots", "must be finite");
   const Arguments dense(layout_, "prior", 3 * m);
   dense.finite("information", information);
   dense.finite("gradient", gradient);
@@ -252,7 +254,7 @@ void Graph::add_prior(std::int64_t reference, const Indices& members, const Rows
   for (int a : all)
     for (int b : all) layout_.couple(a, b);
   groups_.emplace_back(Prior(layout_, static_cast<int>(reference), std::move(list), std::move(z),
-                             0.5 * (information + information.transpose()), gradient));
+                             0.5 * (information + information.transpose()), gradient, std::move(pivots)));
 }
 
 std::vector<Pose> Graph::poses(const Rows<3>& rows, const char* name) const {

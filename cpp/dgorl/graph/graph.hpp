@@ -45,7 +45,7 @@ class Graph {
   void add_bearings(const Indices& observer, const Indices& target, const Rows<3>& at_observer,
                     const Rows<2>& at_target, const Column& bearing, const Column& sigma, Kernel kernel);
   void add_prior(std::int64_t reference, const Indices& members, const Rows<3>& relative,
-                 const Square& information, const Column& gradient);
+                 const Square& information, const Column& gradient, std::vector<Vector2> pivots);
 
   const Layout& layout() const { return layout_; }
   const std::vector<AnyGroup>& groups() const { return groups_; }

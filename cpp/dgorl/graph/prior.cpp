@@ -22,14 +22,15 @@ void differentiate(const Pose& x_ref, const Pose& x, Matrix3& by_member, Matrix3
 }  // namespace
 
 Prior::Prior(const Layout& layout, int reference, std::vector<int> members, std::vector<Pose> relative,
-             const Matrix& information, const Vector& gradient)
+             const Matrix& information, const Vector& gradient, std::vector<Vector2> pivots)
     : layout_(layout),
       reference_(reference),
       members_(std::move(members)),
       variables_(members_),
       relative_(std::move(relative)),
       information_(information),
-      gradient_(gradient) {
+      gradient_(gradient),
+      arms_(std::move(pivots)) {
   if (reference >= 0) variables_.push_back(reference);
   for (int pose : variables_) first_slot_ = std::min(first_slot_, layout.slot(pose));
   for (std::size_t k = 0; k < relative_.size(); ++k) {
@@ -38,7 +39,12 @@ Prior::Prior(const Layout& layout, int reference, std::vector<int> members, std:
     information_.middleRows<2>(at) = r * information_.middleRows<2>(at).eval();
     information_.middleCols<2>(at) = information_.middleCols<2>(at).eval() * r.transpose();
     gradient_.segment<2>(at) = r * gradient_.segment<2>(at).eval();
+    if (!arms_.empty()) arms_[k] = relative_[k].rotate(arms_[k]);
   }
+}
+
+Vector2 Prior::turned_arm(std::size_t member, double turn) const {
+  return Pose(0.0, 0.0, turn).rotate(arms_[member]);
 }
 
 void Prior::delta(const Pose* poses, Eigen::Ref<Vector> out) const {
@@ -47,7 +53,10 @@ void Prior::delta(const Pose* poses, Eigen::Ref<Vector> out) const {
   for (std::size_t k = 0; k < members_.size(); ++k) {
     const Pose &x = poses[members_[k]], &z = relative_[k];
     out.segment<2>(3 * k) = x_ref.unrotate(x.position() - x_ref.position()) - z.position();
-    out[3 * k + 2] = wrap(x.theta - x_ref.theta - z.theta);
+    const double turn = wrap(x.theta - x_ref.theta - z.theta);
+    out[3 * k + 2] = turn;
+    if (!arms_.empty())
+      out.segment<2>(3 * k) += turned_arm(k, turn) - arms_[k] - turn * quarter_turn(arms_[k]);
   }
 }
 
@@ -81,9 +90,22 @@ void Prior::linearize(const Pose* poses, bool newton, NormalEquations& normal) c
   kept.assign(m, Matrix3::Identity());
   kept.resize(2 * m, -Matrix3::Identity());
   Matrix3 *by_member = kept.data(), *by_reference = by_member + m;
+  // Returns the second derivative of a pivot's term by the member's heading, weighted by `pull`.
+  const auto curvature = [&](std::size_t a) {
+    Matrix3 out = Matrix3::Zero();
+    out(2, 2) = -pull.segment<2>(3 * a).dot(turned_arm(a, d[3 * a + 2]));
+    return out;
+  };
+  const bool has_curvature = newton && !arms_.empty();
   for (std::size_t a = 0; a < m; ++a) {
     differentiate(x_ref, poses[members_[a]], by_member[a], by_reference[a]);
+    if (!arms_.empty()) {
+      const Vector2 by_turn = quarter_turn(turned_arm(a, d[3 * a + 2]) - arms_[a]);
+      by_member[a].topRightCorner<2, 1>() += by_turn;
+      by_reference[a].topRightCorner<2, 1>() -= by_turn;
+    }
     if (layout_.fixed(members_[a])) continue;
+    if (has_curvature) add(members_[a], members_[a], curvature(a), normal);
     normal.gradient.segment<3>(layout_.start(members_[a])) +=
         by_member[a].transpose() * pull.segment<3>(3 * a);
     for (std::size_t b = 0; b <= a; ++b)
@@ -102,7 +124,12 @@ void Prior::linearize(const Pose* poses, bool newton, NormalEquations& normal) c
       with_member.bottomLeftCorner<1, 2>() += turn.transpose() * by_member[a].topLeftCorner<2, 2>();
       with_itself.topRightCorner<2, 1>() -= turn;
       with_itself.bottomLeftCorner<1, 2>() -= turn.transpose();
-      with_itself(2, 2) += turn.dot(by_reference[a].topRightCorner<2, 1>());
+      with_itself(2, 2) +=
+          turn.dot(by_reference[a].topRightCorner<2, 1>() + by_member[a].topRightCorner<2, 1>());
+    }
+    if (has_curvature) {
+      with_member -= curvature(a);
+      with_itself += curvature(a);
     }
     normal.gradient.segment<3>(layout_.start(reference_)) +=
         by_reference[a].transpose() * pull.segment<3>(3 * a);

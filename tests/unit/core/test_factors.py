@@ -58,6 +58,12 @@ def prior(twin: Twin, rng: np.random.Generator, i: Array, j: Array, kernel: int)
     twin.add_prior(0, members, rng.normal(size=(3, 3)), random_information(rng, 1, 9)[0], rng.normal(size=9))
 
 
+def prior_with_pivots(twin: Twin, rng: np.random.Generator, i: Array, j: Array, kernel: int) -> None:
+    relative = rng.normal(size=(3, 3))
+    information = random_information(rng, 1, 9)[0]
+    twin.add_prior(0, np.array([1, 2, 3]), relative, information, rng.normal(size=9), rng.normal(size=(3, 2)))
+
+
 def absolute_prior(twin: Twin, rng: np.random.Generator, i: Array, j: Array, kernel: int) -> None:
     members = np.array([2, 0])
     relative = twin.poses[members] + rng.uniform(-1, 1, (2, 3))  # Avoid the angle wrap at ±π.
@@ -68,7 +74,7 @@ Adder = Callable[[Twin, np.random.Generator, Array, Array, int], None]
 CASES = [
     *((add, kernel) for add in (ranges, rssi, bearings) for kernel in SCALAR_KERNELS),
     *((relative_poses, kernel) for kernel in (NONE, HUBER, CAUCHY)),
-    *((add, NONE) for add in (odometry, prior, absolute_prior)),
+    *((add, NONE) for add in (odometry, prior, prior_with_pivots, absolute_prior)),
 ]
 every_factor = pytest.mark.parametrize(("add", "kernel"), CASES, ids=lambda v: getattr(v, "__name__", str(v)))
 every_gauge = pytest.mark.parametrize("fixed", [(), (1,), (0, 2)], ids=["free", "one fixed", "two fixed"])

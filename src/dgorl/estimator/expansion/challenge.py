@@ -159,7 +159,8 @@ def _hold(component: Component, graph: HypothesisGraph) -> DensePrior:
     relative, covariance = relative_covariance(newest, component.covariance, reference, members.tolist())
     information = np.linalg.inv(covariance)
     ends = int(graph.newest[is_gauge][0]), graph.newest[~is_gauge]
-    return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(covariance)))
+    pivots = None if graph.pivots is None else graph.pivots[~is_gauge]
+    return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(covariance)), pivots)
 
 
 def _with_prior(graph: HypothesisGraph, prior: DensePrior) -> HypothesisGraph:

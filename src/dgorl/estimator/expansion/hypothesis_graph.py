@@ -22,7 +22,7 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.stretches import with_stretches, without_redundant_rssi
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import Window, assemble
+from dgorl.estimator.graph.window import Window, assemble, find_pivots
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import distances, measures_distance
@@ -50,7 +50,7 @@ class Optima:
     values: Array
     considered: Array
     pivots: Array | None = None
-    """The pose (n, 3) on each robot about which it may be free to turn, unless these are all the origins."""
+    """The point (n, 2) on each robot about which it may be free to turn, unless these are all the origins."""
 
     @property
     def fields(self) -> tuple[Array, ...]:
@@ -73,10 +73,11 @@ class Optima:
         """
         if self.pivots is None:
             return self
-        blocks = se2.adjoint(se2.inverse(self.pivots))
+        T_robot_pivot = np.pad(self.pivots, ((0, 0), (0, 1)))
+        blocks = se2.adjoint(se2.inverse(T_robot_pivot))
         jacobian = np.einsum("ab,aij->aibj", np.eye(len(blocks)), blocks).reshape(self.covariance.shape[1:])
         covariance = jacobian @ self.covariance @ jacobian.T
-        return replace(self, relative=se2.compose(self.relative, self.pivots), covariance=covariance, pivots=None)
+        return replace(self, relative=se2.compose(self.relative, T_robot_pivot), covariance=covariance, pivots=None)
 
 
 @dataclass(frozen=True)
@@ -230,18 +231,8 @@ def hypothesis_graph_of(
         np.array(weak, np.int64),
         np.array([sigma**-2, sigma**-2, pi**-2]),
         find_own_calibration(view, window, limit) if calibrates else None,
-        pivots=_find_pivots(view, window),
+        pivots=find_pivots(view, list(window.layout)),
     )
-
-
-def _find_pivots(view: MeasurementView, window: Window) -> Array | None:
-    """Return the pivots (n, 3), which lie at the antennas of the robots that have not moved, or None if none does."""
-    pivots = np.zeros((len(window.layout), 3))
-    for pivot, key in zip(pivots, window.layout, strict=True):
-        antenna = view.mounted(key.robot)[""][:2]
-        if any(antenna) and not window.has_moved(key):
-            pivot[:2] = antenna
-    return pivots if pivots.any() else None
 
 
 def _find_largest_range(window: Window) -> float:

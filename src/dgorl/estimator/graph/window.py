@@ -10,7 +10,7 @@ values have the correlation ρ, each gets the variance W + V (1 + ρ) / (1 − �
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import exp
@@ -189,7 +189,8 @@ def window_of(view: MeasurementView, component: Component, core: _core.Window, p
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
     window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed)
-    return replace(window, problem=replace(problem, priors=tuple(_dense(each, window) for each in component.priors)))
+    priors = tuple(_dense(view, each, window) for each in component.priors)
+    return replace(window, problem=replace(problem, priors=priors))
 
 
 def _path_loss(view: MeasurementView) -> tuple[float, float]:
@@ -204,8 +205,16 @@ def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: 
     return next(moving, spans[0][1])
 
 
-def _dense(prior: Prior, window: Window) -> DensePrior:
+def find_pivots(view: MeasurementView, keys: Sequence[SegmentKey]) -> Array | None:
+    """Return the center (n, 2) of each member's antennas in its body frame, or None if all lie at the origins."""
+    if not view.configuration.antennas:
+        return None
+    pivots = np.array([(0.0, 0.0) if key == WORLD_KEY else view.mounted(key.robot)[""][:2] for key in keys])
+    return pivots if pivots.any() else None
+
+
+def _dense(view: MeasurementView, prior: Prior, window: Window) -> DensePrior:
+    reference = window.index(prior.reference, prior.keyframe)
     members = np.array([window.index(key, prior.keyframe) for key in prior.members], dtype=np.int64)
-    return DensePrior(
-        window.index(prior.reference, prior.keyframe), members, prior.relative, prior.information, prior.gradient
-    )
+    pivots = find_pivots(view, prior.members)
+    return DensePrior(reference, members, prior.relative, prior.information, prior.gradient, pivots)

@@ -43,7 +43,7 @@ def build(problem: Problem) -> _core.Graph:
         for loss, p in parts:
             g.add_relative_poses(p.i, p.j, p.at_i, p.at_j, p.delta, p.information, KERNELS[loss.kernel], loss.width)
     for prior in problem.priors:
-        g.add_prior(prior.reference, prior.members, prior.relative, prior.information, prior.gradient)
+        g.add_prior(prior.reference, prior.members, prior.relative, prior.information, prior.gradient, prior.pivots)
     return g
 
 

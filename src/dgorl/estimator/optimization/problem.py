@@ -97,6 +97,12 @@ class DensePrior:
     relative: Array
     information: Array
     gradient: Array
+    pivots: Array | None = None
+    """The points a (m, 2) on the members about which a turn is a straight line in δ, unless these are the origins.
+
+    The (x, y) of δ_j gains (R(θ) − I − θ J) a_j. Otherwise the prior would hold the origin of a parked robot on the
+    tangent of its circle around the antenna, and the ranges would seem to show its heading.
+    """
 
 
 @dataclass(frozen=True, eq=False)

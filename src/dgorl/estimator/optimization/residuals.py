@@ -169,8 +169,13 @@ def displacement(prior: DensePrior, poses: Array) -> tuple[Array, Array]:
     jacobian[:, :2, -1, :2] = -rotated
     jacobian[:, :2, -1, 2] = -np.einsum("mij,mj->mi", rotated, se2.quarter_turn(relative[:, :2]))
     jacobian[each, 2, each, 2], jacobian[:, 2, -1, 2] = 1.0, -1.0
-    delta = se2.between(prior.relative, relative).ravel()
-    return delta, jacobian.reshape(delta.size, -1)
+    delta = se2.between(prior.relative, relative)
+    if prior.pivots is not None:
+        chord = np.einsum("mij,mj->mi", se2.rotation(delta[:, 2]), prior.pivots) - prior.pivots
+        delta[:, :2] += chord - delta[:, 2:] * se2.quarter_turn(prior.pivots)
+        jacobian[each, :2, each, 2] += se2.quarter_turn(chord)
+        jacobian[:, :2, -1, 2] -= se2.quarter_turn(chord)
+    return delta.ravel(), jacobian.reshape(delta.size, -1)
 
 
 def weights(residual: Array, loss: Loss) -> Array:

@@ -6,6 +6,8 @@ import numpy as np
 import pytest
 
 from dgorl import Odometry, Range, Status, se2
+from dgorl.estimator.optimization.problem import DensePrior
+from dgorl.estimator.optimization.residuals import displacement
 from dgorl.logs.log import in_order
 from tests.support.driven import PERIOD, RANGE_SIGMA, estimates_of, log_of, update_times, walks
 
@@ -57,3 +59,18 @@ def test_the_heading_stays_unknown_until_the_robot_drives(seed):
 
     assert by_time[END_S].status is Status.TRACKED
     assert abs(se2.wrap(find_error(END_S)[2])) < 0.3
+
+
+@pytest.mark.parametrize("turn", [-2.5, 0.3, 1.5])
+def test_a_turn_about_the_antenna_is_a_straight_line_in_a_prior(turn):
+    reference, relative = np.random.default_rng(0).normal(size=(2, 3))
+    prior = DensePrior(0, np.array([1]), relative[None], np.eye(3), np.zeros(3), np.array([ANTENNA[:2]]))
+    twist = turn * np.array([ANTENNA[1], -ANTENNA[0], 1.0])
+    poses = np.array([reference, se2.compose(se2.compose(reference, relative), se2.exp(twist))])
+
+    delta, jacobian = displacement(prior, poses)
+
+    assert delta == pytest.approx(twist)
+    steps = 1e-7 * np.eye(6).reshape(6, 2, 3)[:, ::-1]  # The reference has the last columns.
+    changes = [displacement(prior, se2.compose(poses, step))[0] - delta for step in steps]
+    assert jacobian == pytest.approx(np.transpose(changes) / 1e-7, abs=1e-5)
