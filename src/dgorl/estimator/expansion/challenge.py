@@ -159,7 +159,7 @@ def _hold(component: Component, graph: HypothesisGraph) -> DensePrior:
     relative, covariance = relative_covariance(newest, component.covariance, reference, members.tolist())
     information = np.linalg.inv(covariance)
     ends = int(graph.newest[is_gauge][0]), graph.newest[~is_gauge]
-    pivots = None if graph.pivots is None else graph.pivots[~is_gauge]
+    pivots = graph.window.pivots_of(component.segments[k] for k in members)
     return DensePrior(*ends, relative, (information + information.T) / 2, np.zeros(len(covariance)), pivots)
 
 

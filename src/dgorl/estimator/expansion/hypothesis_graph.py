@@ -22,7 +22,7 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.graph.stretches import with_stretches, without_redundant_rssi
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import Window, assemble, find_pivots
+from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import distances, measures_distance
@@ -50,7 +50,7 @@ class Optima:
     values: Array
     considered: Array
     pivots: Array | None = None
-    """The point (n, 2) on each robot about which it may be free to turn, unless these are all the origins."""
+    """The pivots (n, 2) of the graph's window, if it has any."""
 
     @property
     def fields(self) -> tuple[Array, ...]:
@@ -102,8 +102,6 @@ class HypothesisGraph:
     calibration: OwnCalibration | None = None
     ties: tuple[Tie, ...] = ()
     """The coarse poses between bodies that have parted, which weigh the optima."""
-    pivots: Array | None = None
-    """Those of its optima."""
 
     @cached_property
     def _border(self) -> _core.Border | None:
@@ -166,7 +164,9 @@ class HypothesisGraph:
             logdet, covariance, considered = self._border.evidence(poses, values, *weak)
         relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
         mass = -cost - logdet / 2 + weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
-        return Optima(poses, cost, mass, relative, covariance, values, considered, self.pivots)
+        return Optima(
+            poses, cost, mass, relative, covariance, values, considered, self.window.pivots_of(self.window.layout)
+        )
 
     def drift(self) -> Drift:
         """Return the accumulated odometry uncertainty at every pose of the graph."""
@@ -231,7 +231,6 @@ def hypothesis_graph_of(
         np.array(weak, np.int64),
         np.array([sigma**-2, sigma**-2, pi**-2]),
         find_own_calibration(view, window, limit) if calibrates else None,
-        pivots=find_pivots(view, list(window.layout)),
     )
 
 

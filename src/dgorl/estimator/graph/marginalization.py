@@ -148,13 +148,11 @@ def relative_covariance(poses: Array, covariance: Array, reference: int, members
     return relative, flat @ covariance @ flat.T
 
 
-def heading_information(relative: Array, information: Array) -> float:
-    """Return a prior's information about the heading of its reference robot in 1/rad², with all other poses fixed.
-
-    ``relative`` (m, 3) holds the prior's other poses relative to the reference.
-    """
-    turn = se2.adjoint(se2.inverse(relative))[:, :, 2].ravel()
-    return float(turn @ information @ turn)
+def _heading_information(prior: Prior, window: Window) -> float:
+    """Return a prior's information in 1/rad² about a turn of its reference about its pivot, with the others fixed."""
+    x, y = window.pivots.get(prior.reference, (0.0, 0.0))
+    turn = (se2.adjoint(se2.inverse(prior.relative)) @ (y, -x, 1.0)).ravel()
+    return float(turn @ prior.information @ turn)
 
 
 def _use_moving_reference(prior: Prior, window: Window, before: Sequence[Prior]) -> Prior:
@@ -165,7 +163,7 @@ def _use_moving_reference(prior: Prior, window: Window, before: Sequence[Prior])
     """
     if prior.reference == WORLD_KEY or window.has_moved(prior.reference, prior.keyframe):
         return prior
-    if heading_information(prior.relative, prior.information) > GRAPH.unknown_heading_sigma_rad**-2:
+    if _heading_information(prior, window) > GRAPH.unknown_heading_sigma_rad**-2:
         return prior
     robots = [key for key in (prior.reference, *prior.members) if not key.beacon]
     earlier = {each.reference for each in before}

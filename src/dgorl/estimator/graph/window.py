@@ -10,7 +10,7 @@ values have the correlation ρ, each gets the variance W + V (1 + ρ) / (1 − �
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import exp
@@ -52,6 +52,12 @@ class Window:
     """The same window in the C++ core. Its measurement sources are numbered in the order of ``KINDS``."""
     surveyed: int = 0
     """The number of beacons in the window that have a known position."""
+    pivots: Mapping[SegmentKey, tuple[float, float]] = field(default_factory=dict)
+    """The only antenna of each robot that has it off the origin. A turn about that point changes no range."""
+
+    def pivots_of(self, keys: Iterable[SegmentKey]) -> Array | None:
+        """Return the pivots (n, 2) of some members in their body frames, or None if the window has none."""
+        return np.array([self.pivots.get(key, (0.0, 0.0)) for key in keys]) if self.pivots else None
 
     @cached_property
     def owner(self) -> Indices:
@@ -188,8 +194,9 @@ def window_of(view: MeasurementView, component: Component, core: _core.Window, p
         first_beacon_pose=first_beacon_pose if beacons else None,
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
-    window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed)
-    priors = tuple(_dense(view, each, window) for each in component.priors)
+    pivots = _find_pivots(view, layout) if configuration.antennas else {}
+    window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed, pivots)
+    priors = tuple(_dense(each, window) for each in component.priors)
     return replace(window, problem=replace(problem, priors=priors))
 
 
@@ -205,16 +212,17 @@ def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: 
     return next(moving, spans[0][1])
 
 
-def find_pivots(view: MeasurementView, keys: Sequence[SegmentKey]) -> Array | None:
-    """Return the center (n, 2) of each member's antennas in its body frame, or None if all lie at the origins."""
-    if not view.configuration.antennas:
-        return None
-    pivots = np.array([(0.0, 0.0) if key == WORLD_KEY else view.mounted(key.robot)[""][:2] for key in keys])
-    return pivots if pivots.any() else None
+def _find_pivots(view: MeasurementView, keys: Iterable[SegmentKey]) -> dict[SegmentKey, tuple[float, float]]:
+    pivots = {}
+    for key in keys:
+        only, *others = {antenna[:2] for antenna in view.mounted(key.robot).values()}
+        if any(only) and not others and not key.beacon:
+            pivots[key] = only
+    return pivots
 
 
-def _dense(view: MeasurementView, prior: Prior, window: Window) -> DensePrior:
+def _dense(prior: Prior, window: Window) -> DensePrior:
     reference = window.index(prior.reference, prior.keyframe)
     members = np.array([window.index(key, prior.keyframe) for key in prior.members], dtype=np.int64)
-    pivots = find_pivots(view, prior.members)
+    pivots = window.pivots_of(prior.members)
     return DensePrior(reference, members, prior.relative, prior.information, prior.gradient, pivots)
