@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from math import cos, pi, sin
+from math import cos, dist, pi, sin
 from pathlib import Path
 
 import numpy as np
 
 from dgorl import Fix, Log, Measurement, Range, Scenario, YawRate, se2, simulate
+from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import in_order
 
 ROBOT = "r2"
@@ -51,6 +52,20 @@ def with_shifted_fixes(log: Log, robot: str, until: float, number: int) -> Log:
         return m
 
     return _change_each(log, shift)
+
+
+def with_antennas_ahead(log: Log, meters: float) -> Log:
+    """Return the log with each antenna this far ahead of its robot's origin, as its settings then declare."""
+    mount = [meters, 0.0, 0.0]
+
+    def measure(m: Measurement) -> Measurement:
+        if not isinstance(m, Range):
+            return m
+        origins = np.concatenate([truth_at(log.truth, robot, np.array([m.stamp])) for robot in (m.robot, m.peer)])
+        change = dist(*se2.compose(origins, mount)[:, :2]) - dist(*origins[:, :2])
+        return replace(m, range=max(m.range + change, 0.0))
+
+    return replace(_change_each(log, measure), configuration={**log.configuration, "antennas": {"default": mount}})
 
 
 def with_reversed_fixes(log: Log) -> Log:

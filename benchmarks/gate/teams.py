@@ -276,6 +276,12 @@ def _creeping(number: int) -> Log:
     return replace(log, measurements=tuple(creeps(m, 0.0) for m in log.measurements))
 
 
+def _offset_antenna(number: int) -> Log:
+    """Simulate a robot that starts late, and whose antenna off the origin seems to show its heading meanwhile."""
+    team = replace(_varied(number, robots=4, route="warehouse"), late_start_s=55.0)
+    return mishaps.with_antennas_ahead(team.simulate(), 0.2 + 0.1 * (number % 3))
+
+
 def _one_beacon(number: int) -> Log:
     """Simulate robots that measure only one beacon. They may be anywhere around it, and a straight pass has a flip."""
     route = ("warehouse", "mowing")[number % 2]
@@ -346,6 +352,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "gyro": _faulty_gyro,
     "stuck": _stuck_at_start,
     "creeping": _creeping,
+    "offset_antenna": _offset_antenna,
     "beacon": _one_beacon,
     "parked": _long_break,
     "obstructed": _obstructed,
@@ -388,6 +395,7 @@ TEAMS = (
     *_series("obstructed", 3600, 8, "unknown"),
     *_series("stuck", 3300, 8, "unknown"),
     *_series("creeping", 3800, 8, "unknown"),
+    *_series("offset_antenna", 4300, 12, "unknown"),
     *_series("beacon", 3400, 8, "unknown"),
     *_alternating("random", 7, 8),
     # These teams drive parallel lanes, which say little about the turn scale, or have misled a release.
