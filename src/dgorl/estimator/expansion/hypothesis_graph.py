@@ -164,9 +164,8 @@ class HypothesisGraph:
             logdet, covariance, considered = self._border.evidence(poses, values, *weak)
         relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
         mass = -cost - logdet / 2 + weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
-        return Optima(
-            poses, cost, mass, relative, covariance, values, considered, self.window.pivots_of(self.window.layout)
-        )
+        pivots = self.window.pivots_of(self.window.layout)
+        return Optima(poses, cost, mass, relative, covariance, values, considered, pivots)
 
     def drift(self) -> Drift:
         """Return the accumulated odometry uncertainty at every pose of the graph."""

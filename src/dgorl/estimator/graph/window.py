@@ -215,7 +215,7 @@ def _find_pinned_pose(layout: Mapping[SegmentKey, tuple[int, int, int]], poses: 
 def _find_pivots(view: MeasurementView, keys: Iterable[SegmentKey]) -> dict[SegmentKey, tuple[float, float]]:
     pivots = {}
     for key in keys:
-        only, *others = {antenna[:2] for antenna in view.mounted(key.robot).values()}
+        only, *others = {(x, y) for x, y, _ in view.mounted(key.robot).values()}
         if any(only) and not others and not key.beacon:
             pivots[key] = only
     return pivots
