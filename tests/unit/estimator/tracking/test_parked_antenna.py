@@ -1,11 +1,13 @@
 """An antenna off the origin does not show the heading of a parked robot."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from dgorl import Odometry, Range, Status, se2
+from dgorl.estimator.graph.marginalization import _heading_information, prior_from_covariance
 from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.optimization.residuals import displacement
 from dgorl.logs.log import in_order
@@ -74,3 +76,13 @@ def test_a_turn_about_the_antenna_is_a_straight_line_in_a_prior(turn):
     steps = 1e-7 * np.eye(6).reshape(6, 2, 3)[:, ::-1]  # The reference has the last columns.
     changes = [displacement(prior, se2.compose(poses, step))[0] - delta for step in steps]
     assert jacobian == pytest.approx(np.transpose(changes) / 1e-7, abs=1e-5)
+
+
+def test_a_reference_that_may_turn_about_its_antenna_has_no_known_heading():
+    turn = np.array([ANTENNA[1], -ANTENNA[0], 1.0])
+    covariance = 1e-4 * np.eye(6)
+    covariance[:3, :3] += 4.0 * np.outer(turn, turn)
+    covariance[5, 5] = 1e4  # The first robot thus becomes the reference.
+    prior = prior_from_covariance(0, ["r1", "r2"], np.array([[0.0, 0.0, 0.0], [1.0, 3.0, 0.5]]), covariance)
+    window = SimpleNamespace(pivots={"r1": ANTENNA[:2]})
+    assert _heading_information(prior, window) == pytest.approx(1 / 4.0, rel=0.01)
