@@ -36,7 +36,10 @@ from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench
 
-RELEASES = ("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6", "54e75ec", "e2f85ca", "4ab4ca2", "b01f8d2")
+RELEASES = (
+    *("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6"),
+    *("54e75ec", "e2f85ca", "4ab4ca2", "b01f8d2", "8a368fb9"),
+)
 PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
 
 DOCUMENTED = {
