@@ -11,7 +11,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from itertools import accumulate
-from math import inf, pi, remainder, tau
+from math import inf, pi, remainder, sqrt, tau
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -50,7 +50,15 @@ class GyroModel:
     """At a reported standstill, a yaw rate this many σ from the bias is a real rotation, such as coasting."""
     coasting_s: float = 2.0
     largest_bias: float = 0.35
-    """A rate up to this many rad/s that lasts longer than ``coasting_s`` at standstill is a bias after all."""
+    """A rate that lasts longer than ``coasting_s`` at standstill is a bias after all, of at most this many rad/s."""
+    steady_share: float = 0.25
+    """It replaces a measured bias only if it varies by less than this share, which a turn by hand rarely does."""
+    longest_rotation_s: float = 60.0
+    """If it ends within this time, it was a rotation after all. The earlier bias then returns."""
+    catch_up_rate: float = 1.0
+    """The turn that has passed for a bias is then reported at this rate in rad/s, so that it is no jump."""
+    ratio_memory: float = 25.0
+    """The ratio of the gyro's turns to the wheels' covers this sum of rate times angle, in rad²/s. Floors change."""
     kidnapping_s: float = 10.0
     """A new epoch within this much driving after such a rotation shows that the robot was turned by hand."""
     restart_bias: float = 0.005
@@ -75,13 +83,39 @@ PARAMETERS = {
 
 
 class Undisturbed(Struct, frozen=True):
-    """The values of a ``GyroState`` before a rotation at a reported standstill, and the seconds driven since then."""
+    """The values of a ``GyroState`` before a rotation at a reported standstill, and what has happened since."""
 
     bias: float
     variance: float
     measured: float
     reported: float
     driven_s: float = 0.0
+    hidden_s: float = 0.0
+    """For how long the robot has stood since that rotation was taken for a bias."""
+    hidden_turn: float = 0.0
+    """The turn in radians that the new bias has hidden in the present standstill, if it is none."""
+
+
+class Rotation(Struct, frozen=True):
+    """What the gyro has reported while the wheels stand."""
+
+    seconds: float = 0.0
+    measured: float = 0.0
+    """Its part of ``GyroState.measured``."""
+    steady_rate: float = 0.0
+    steady_s: float = 0.0
+    """For how long the rate has stayed near ``steady_rate``, which is in rad/s."""
+
+    def extended(self, rate: float, duration: float, noise: float) -> Rotation:
+        """Return the rotation after ``duration`` more seconds. ``noise`` is the largest error of the rate in rad/s."""
+        seconds = self.seconds + duration
+        measured = self.measured + rate * rate * duration
+        if abs(rate - self.steady_rate) > noise + GYRO.steady_share * abs(self.steady_rate):
+            return Rotation(seconds, measured, rate, duration)
+        return Rotation(seconds, measured, self.steady_rate, self.steady_s + duration)
+
+
+_NO_ROTATION = Rotation()
 
 
 class GyroState(Struct, frozen=True):
@@ -100,8 +134,9 @@ class GyroState(Struct, frozen=True):
 
     It is -inf while the gyro has not been used, and inf from then until that step.
     """
-    coasted_s: float = 0.0
-    """How long the gyro has reported a rotation during the present standstill."""
+    rotation: Rotation = _NO_ROTATION
+    unreported_turn: float = 0.0
+    """The radians that have passed for a bias, and that the next steps make up for."""
     scale: float = 1.0
     """The factor that the gyro's values get before ``bias`` is subtracted, also while the gyro is not used."""
     first: float = inf
@@ -127,10 +162,15 @@ class GyroState(Struct, frozen=True):
     def after_kidnapping(self) -> GyroState:
         """Return the state without what was learned while the robot may have been carried."""
         if self.undisturbed is None:
-            return self
-        bias, variance, measured, reported, _ = astuple(self.undisturbed)
-        state = revise(self, bias=bias, variance=variance, measured=measured, reported=reported, coasted_s=0.0)
-        return revise(state, undisturbed=None, window=None, check=self.check._replace(windows=()))
+            return revise(self, unreported_turn=0.0)
+        return revise(self.restored(), unreported_turn=0.0, window=None, check=self.check._replace(windows=()))
+
+    def restored(self) -> GyroState:
+        """Return the state with the ``undisturbed`` values."""
+        assert self.undisturbed is not None
+        bias, variance, measured, reported, *_ = astuple(self.undisturbed)
+        state = revise(self, bias=bias, variance=variance, measured=measured, reported=reported)
+        return revise(state, rotation=_NO_ROTATION, undisturbed=None)
 
     def faults(self, robot: str) -> list[SensorFault]:
         """Return what the checks have found."""
@@ -230,7 +270,9 @@ def fuse_odometry(
     if raw is not None:
         state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context)
         if not state.run.is_stuck:
+            state = _revoke_false_bias(odometry, state.scale * raw, state)
             state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
+            state, rate = _catch_up(end - start, rate, state)
     if not state.check.scale or abs(rate or 0.0) > GYRO.impossible_rate * context.motion.maximum_turn_rate:
         fused = odometry
     elif rate is None:
@@ -248,7 +290,9 @@ def _watch_for_repeats(
     """Follow the runs of equal samples. Also return the turn in radians that a newly stuck gyro missed before."""
     run, duration, turn = state.run.extended(samples), odometry.end - odometry.start, _turn(odometry)
     if not run.is_suspect:
-        measured, reported = state.measured + rate * rate * duration, state.reported + rate * turn
+        kept = GYRO.ratio_memory / max(state.measured, GYRO.ratio_memory)
+        measured = kept * state.measured + rate * rate * duration
+        reported = kept * state.reported + rate * turn
         return revise(state, run=run, measured=measured, reported=reported), 0.0
     # A noisy gyro may have saturated in its very first turn, whereas an ideal one shows the ratio at once.
     ratio = _wheel_ratio(state, GYRO.least_turning if run.is_noisy else GYRO.least_turning / 5)
@@ -262,26 +306,71 @@ def _watch_for_repeats(
     return revise(state, run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
 
 
+def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool:
+    """Return whether a mean yaw rate in rad/s, from which the bias is removed, may be that of a robot at rest."""
+    return rate**2 <= GYRO.stationary_sigmas**2 * (bias_variance + GYRO.noise_density**2 / duration)
+
+
+def _revoke_false_bias(odometry: Movement, raw: float, state: GyroState) -> GyroState:
+    """Return to the earlier bias if a rotation has passed for a new one, and has now ended. ``raw`` is in rad/s."""
+    before = state.undisturbed
+    if before is None or not before.hidden_s or not is_parked(odometry, GYRO.stationary_speed):
+        return state
+    duration = odometry.end - odometry.start
+    is_nearer = abs(raw - before.bias) < abs(raw - state.bias)
+    if is_nearer and _fits_standstill(raw - before.bias, before.variance, duration):
+        return revise(state.restored(), unreported_turn=state.unreported_turn + before.hidden_turn)
+    if before.hidden_s > GYRO.longest_rotation_s:
+        return revise(state, undisturbed=None)
+    hidden_turn = before.hidden_turn + (state.bias - before.bias) * duration
+    return revise(state, undisturbed=revise(before, hidden_s=before.hidden_s + duration, hidden_turn=hidden_turn))
+
+
 def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
     """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
-    duration, before = odometry.end - odometry.start, state.undisturbed
+    duration = odometry.end - odometry.start
+    before = state.undisturbed
     if not is_parked(odometry, GYRO.stationary_speed):
         if before is not None:
-            before = revise(before, driven_s=before.driven_s + duration)
+            before = revise(before, driven_s=before.driven_s + duration, hidden_turn=0.0)
             state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
-        return revise(state, coasted_s=0.0) if state.coasted_s else state, rate
+        return revise(state, rotation=_NO_ROTATION) if state.rotation.seconds else state, rate
     variance = state.variance + GYRO.noise_density**2 / duration
-    if rate**2 <= GYRO.stationary_sigmas**2 * variance:
+    if _fits_standstill(rate, state.variance, duration):
+        if state.rotation.seconds:  # The wheels have missed that rotation, so it says nothing about their scale.
+            state = revise(state, measured=max(state.measured - state.rotation.measured, 0.0), rotation=_NO_ROTATION)
         gain = state.variance / variance
-        bias, rested_at = state.bias + gain * rate, min(state.rested_at, odometry.end)
-        return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at, coasted_s=0.0), 0.0
+        bias = state.bias + gain * rate
+        rested_at = min(state.rested_at, odometry.end)
+        return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at), 0.0
     before = before or Undisturbed(state.bias, state.variance, state.measured, state.reported)
-    state = revise(state, undisturbed=revise(before, driven_s=0.0))
-    # Odometry that has never reported a turn may not measure turns at all.
-    may_be_bias = abs(rate) < GYRO.largest_bias and (state.rested_at == inf or state.reported != 0)
-    if may_be_bias and state.coasted_s >= GYRO.coasting_s:
-        return revise(state, bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0), 0.0
-    return revise(state, coasted_s=state.coasted_s + duration), rate
+    before = revise(before, driven_s=0.0)
+    if _is_new_bias(rate, state):
+        before = revise(before, hidden_s=before.hidden_s + duration, hidden_turn=before.hidden_turn + rate * duration)
+        state = revise(state, bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0)
+        return revise(state, undisturbed=before), 0.0
+    rotation = state.rotation.extended(rate, duration, GYRO.stationary_sigmas * sqrt(variance))
+    return revise(state, undisturbed=before, rotation=rotation), rate
+
+
+def _is_new_bias(rate: float, state: GyroState) -> bool:
+    """Return whether a rotation of ``rate`` rad/s at a reported standstill is taken for an error of the bias."""
+    if abs(state.bias + rate) >= GYRO.largest_bias:
+        return False
+    if state.rested_at == inf:
+        return state.rotation.seconds >= GYRO.coasting_s
+    # Odometry that has never reported a turn may not measure turns at all. A smaller bias is the likelier one anyway.
+    is_plausible = state.reported != 0 or abs(state.bias + rate) < abs(state.bias)
+    return is_plausible and state.rotation.steady_s >= GYRO.coasting_s
+
+
+def _catch_up(duration: float, rate: float, state: GyroState) -> tuple[GyroState, float]:
+    """Add a part of the turn that has passed for a bias to a step's ``rate`` in rad/s."""
+    if not state.unreported_turn:
+        return state, rate
+    most = GYRO.catch_up_rate * duration
+    turn = min(max(state.unreported_turn, -most), most)
+    return revise(state, unreported_turn=state.unreported_turn - turn), rate + turn / duration
 
 
 def _compare(
@@ -299,7 +388,7 @@ def _compare(
     elif state.window is not None:
         window = state.window.joined(window)
     # Wheels that stand while the gyro turns may be frozen. Their window then also takes the steps that catch up.
-    if 0.0 < state.coasted_s < GYRO.coasting_s:
+    if 0.0 < state.rotation.seconds < GYRO.coasting_s:
         state = revise(state, coasted_until=window.end)
     if window.end - max(window.start, state.coasted_until) < CHECK.window_s - 1e-3:
         return fused, revise(state, window=window)

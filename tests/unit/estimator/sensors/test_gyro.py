@@ -41,6 +41,55 @@ def test_a_rotation_that_the_odometry_misses_is_not_taken_for_bias():
     assert fusion.state.bias == pytest.approx(BIAS, abs=1e-4)
 
 
+TURNS_BY_HAND = {
+    "steady": lambda t: 0.3,
+    "slow": lambda t: -0.05,
+    "smooth": lambda t: 0.6 * np.sin(np.pi * t / 5) ** 2,
+    "gentle": lambda t: 0.3 * np.sin(np.pi * t / 20) ** 2,
+    "jerky": lambda t: 0.3 + 0.2 * np.sin(2 * np.pi * t),
+}
+
+
+@pytest.mark.parametrize("shape", TURNS_BY_HAND)
+@pytest.mark.parametrize("seconds", [1, 5, 20])
+def test_a_turn_by_hand_is_reported_whole_and_leaves_the_bias_and_the_wheels_ratio(shape, seconds):
+    fusion = GyroFusion()
+    drive(fusion, 0, 3, 0.0, 0.0, 0.0)
+    drive(fusion, 3, 3, 0.5, 0.8, 0.5)
+    rates = [TURNS_BY_HAND[shape](k / 10) for k in range(10 * seconds)]
+    fused = [drive(fusion, 6 + k / 10, 0.1, 0.0, 0.0, rate)[0] for k, rate in enumerate(rates)]
+    fused += drive(fusion, 6 + seconds, 10, 0.0, 0.0, 0.0)
+    assert sum(each.omega for each in fused) / 10 == pytest.approx(sum(rates) / 10, abs=0.03)
+    assert (fused[-1].omega, fusion.state.bias) == pytest.approx((0.0, BIAS), abs=1e-3)
+    dropout = drive(fusion, 16 + seconds, 2, 0.5, 0.4, 0.25, has_gyro=False)[-1]
+    assert dropout.dtheta == pytest.approx(0.025, rel=0.1)
+
+
+@pytest.mark.parametrize("has_driven", [False, True])
+def test_a_false_bias_is_unlearned_however_long_it_has_lasted(has_driven):
+    fusion = GyroFusion()
+    drive(fusion, 0, 100, 0.0, 0.0, 0.2)  # The robot boots on a turntable.
+    drive(fusion, 100, 20 * has_driven, 0.5, 0.0, 0.0)
+    assert drive(fusion, 100 + 20 * has_driven, 4, 0.0, 0.0, 0.0)[-1].omega == 0.0
+    assert fusion.state.bias == pytest.approx(BIAS, abs=1e-3)
+
+
+def test_a_step_of_the_bias_is_followed():
+    fusion = GyroFusion()
+    drive(fusion, 0, 3, 0.0, 0.0, 0.0)
+    drive(fusion, 3, 3, 0.5, 0.5, 0.5)
+    assert drive(fusion, 6, 3, 0.0, 0.0, 0.05)[-1].omega == 0.0
+    assert drive(fusion, 9, 1, 0.5, 0.0, 0.05)[-1].omega == pytest.approx(0.0, abs=1e-3)
+
+
+def test_the_wheels_ratio_follows_a_change_of_the_floor():
+    fusion = GyroFusion()
+    drive(fusion, 0, 3, 0.0, 0.0, 0.0)
+    drive(fusion, 3, 600, 0.5, 1.25, 1.0)
+    drive(fusion, 603, 100, 0.5, 1.0, 1.0)
+    assert drive(fusion, 703, 2, 0.5, 0.4, 0.4, has_gyro=False)[-1].dtheta == pytest.approx(0.04, rel=0.02)
+
+
 def test_a_dropout_falls_back_to_the_odometry_with_its_measured_ratio():
     fusion = GyroFusion()
     drive(fusion, 0, 3, 0.0, 0.0, 0.0)
