@@ -182,6 +182,7 @@ class Agent:
                 elif isinstance(each, Carried):
                     self._sensors.pick_up(each.stamp)
                     self._forget_odometry_poses(each.stamp)
+                    self._save_segment()
                 elif isinstance(each, Moved) or self._screen.accept(each):
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
@@ -262,6 +263,12 @@ class Agent:
         except JournalError as error:
             self._note_journal_error(error)
 
+    def _save_segment(self) -> None:
+        try:
+            self._sensors.save_segment(self._bundler.newest_track)
+        except JournalError as error:
+            self._note_journal_error(error)
+
     def _accept(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
             self._sensors.put_down(measured.stamp)
@@ -285,6 +292,7 @@ class Agent:
     def _queue(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
             self._bundler.note_kidnapping(measured.stamp)
+            self._save_segment()
         else:
             self._bundler.add(measured)
             if isinstance(measured, OdometryRow):
@@ -502,6 +510,7 @@ class Agent:
             self.journal.flush()
             self.journal.set_jumps(self._continuity.unused_jumps)
             self._sensors.save()
+            self._sensors.save_segment(self._bundler.newest_track)
         except JournalError as error:
             self._note_journal_error(error)
         traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
@@ -570,7 +579,7 @@ class Agent:
         self._last_motion = LastMotion(own, find_parked_since(self.journal))
         poses = (bundle.frame_pose for bundle in own if bundle.frame_pose is not None)
         self._announcer = Announcer(max(poses, key=lambda pose: pose.stamp, default=None))
-        return max((bundle.track for bundle in own), default=0)
+        return max([self.journal.sensors.segment_in(self.journal.epoch), *(bundle.track for bundle in own)])
 
     def _open_bundles(self, known: Iterable[bytes]) -> Iterator[Sealed]:
         """Verify and decode signed bundles from the journal.

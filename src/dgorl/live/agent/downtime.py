@@ -37,6 +37,8 @@ SAME_TIME_S = 0.005
 """Timestamps that differ by less describe the same pose."""
 SAME_POSE = 0.1
 """Poses that differ by less, in meters and radians, are not told apart. A filter's pose drifts even at rest."""
+RESET_M = 0.001
+"""A reset leaves the odometry this near to its origin. A robot that drives back to where it booted misses by more."""
 JITTER_M = 0.005
 """A smaller motion is the noise of a standstill."""
 DETOUR_FACTOR = 2.0
@@ -142,12 +144,16 @@ class Downtime:
     def _explain(self, before: OdometryMark, end: float, T_odom_after: Array) -> list[Movement | Moved]:
         """Return the motion in a downtime, ``Moved`` if it is unknown, or nothing if the poses show no motion."""
         seconds = end - before.stamp
-        if seconds <= SAME_TIME_S or _was_reset(before, T_odom_after):
+        if seconds <= SAME_TIME_S or _is_at_origin(before, T_odom_after, RESET_M):
             return []
         dx, dy, dtheta = se2.between(_values(before), T_odom_after).tolist()
         distance = hypot(dx, dy)
+        has_moved = max(distance, abs(dtheta)) > SAME_POSE
         if seconds > self._longest_s:
-            return [Moved(end)] if max(distance, abs(dtheta)) > SAME_POSE else []
+            return [Moved(end)] if has_moved else []
+        # Nothing tells a return to the dock from a reset after which a filter has drifted.
+        if has_moved and _is_at_origin(before, T_odom_after, SAME_POSE):
+            return [Moved(end)]
         # A robot that is nearer to the origin than to its last pose has more likely driven there after a reset.
         if distance > SAME_POSE + min(self._motion.maximum_speed * seconds, hypot(*T_odom_after[:2])):
             return [Moved(end)]
@@ -171,10 +177,11 @@ def _find_covariance(distance: float, turn: float, seconds: float, motion: Motio
     return position, 0.0, 0.0, position, 0.0, heading
 
 
-def _was_reset(before: OdometryMark, T_odom_after: Array) -> bool:
-    """Return whether the odometry begins at its origin. A heading that comes from an IMU can survive a reset."""
+def _is_at_origin(before: OdometryMark, T_odom_after: Array, tolerance_m: float) -> bool:
+    """Return whether the odometry begins as after a reset. A heading that comes from an IMU can survive one."""
     x, y, theta = T_odom_after.tolist()
-    return hypot(x, y) < SAME_POSE and (abs(theta) < SAME_POSE or abs(remainder(theta - before.theta, tau)) < SAME_POSE)
+    has_reset_heading = abs(theta) < SAME_POSE or abs(remainder(theta - before.theta, tau)) < SAME_POSE
+    return hypot(x, y) < tolerance_m and has_reset_heading
 
 
 def _values(pose: FramePose | OdometryMark) -> tuple[float, float, float]:

@@ -35,7 +35,7 @@ def _with_new_epoch(state: SavedState, old: Journal, epoch: int) -> SavedState:
     bundles = (reopen(data).bundle for data in old.known)
     own = [each for each in bundles if each.name[:2] == (old.robot, old.epoch)]
     moved_at = LastMotion(own).moved_at
-    segment = segment_epoch(old.epoch, max((each.track for each in own), default=0))
+    segment = segment_epoch(old.epoch, max([old.sensors.segment_in(old.epoch), *(each.track for each in own)]))
 
     def convert(member: SavedMember) -> SavedMember:
         has_odometry = any(each.odometry for each in own)

@@ -13,7 +13,6 @@ from dgorl.measurements import Bearing, Fix, Measurement, Movement, YawRate
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
 from dgorl.protocol.journal.journal import Journal
-from dgorl.protocol.journal.schema import SensorRecord
 from dgorl.sensing.corrections import Corrector, split_corrections
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import DegreeCheck
@@ -120,7 +119,17 @@ class OwnSensors:
         known = {fault.kind for fault in old.faults}
         new = tuple(fault for fault in faults if fault.kind not in known)
         if new or not is_same:
-            self._journal.set_sensors(SensorRecord(gyro, (*old.faults, *new)))
+            self._journal.set_sensors(replace(old, gyro=gyro, faults=(*old.faults, *new)))
+
+    def save_segment(self, number: int) -> None:
+        """Write the number of the newest trajectory segment to the journal, if it has changed. Raises JournalError.
+
+        A restart ends a carrying as ``moved`` does, so the odometry then continues in the next segment.
+        """
+        journal = self._journal
+        number += self.is_carried
+        if number > journal.sensors.segment_in(journal.epoch):
+            journal.set_sensors(replace(journal.sensors, segment=(journal.epoch, number)))
 
     def _recent(self, robot: str | None = None) -> Iterator[Measurement]:
         for _, author, data in self._bundles:

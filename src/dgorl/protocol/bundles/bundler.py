@@ -128,6 +128,11 @@ class Bundler:
         """The measurements and kidnapping notices that are not in a bundle yet."""
         return (*self._gyro.samples, *self._waiting, *map(Moved, self._moved))
 
+    @property
+    def newest_track(self) -> int:
+        """The number of the trajectory segment that follows all kidnappings so far."""
+        return self.track + len(self._moved)
+
     def note_kidnapping(self, stamp: float) -> None:
         """Record that the robot was picked up at ``stamp`` seconds, which starts a new trajectory segment.
 

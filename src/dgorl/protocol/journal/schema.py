@@ -120,6 +120,15 @@ class SensorRecord:
 
     gyro: GyroMemory = field(default_factory=GyroMemory)
     faults: tuple[SensorFault, ...] = ()
+    segment: tuple[int, int] = (0, 0)
+    """An epoch, and the number of the trajectory segment in which its odometry continues after a restart.
+
+    The bundles do not show a kidnapping until a measurement has followed it.
+    """
+
+    def segment_in(self, epoch: int) -> int:
+        """Return how often the robot is known to have been kidnapped in an epoch."""
+        return self.segment[1] if self.segment[0] == epoch else 0
 
 
 def sensors_of(facts: Mapping[str, str]) -> SensorRecord:

@@ -153,3 +153,37 @@ def test_a_motion_that_cannot_be_bridged_discards_the_pose(build: Build, down_s:
     robot.start()
     robot.drive(5.0)
     assert not robot.errors()
+
+
+@pytest.mark.parametrize("services", [["carried"], ["moved"], ["carried", "moved"], ["moved", "carried"]])
+@pytest.mark.parametrize("wait_s", [0.0, 5.0])
+def test_a_reported_kidnapping_outlasts_a_restart(build: Build, services: list[str], wait_s: float) -> None:
+    robot = build(STAYS)
+    robot.park()
+    robot.has_odometry = False
+    robot.drive(2.0)
+    for service in services:
+        robot.bench.feed("r1", type=service, stamp=robot.bench.air.now)
+        robot.drive(wait_s)
+    robot.T_map_odom += (4.0, 3.0, 1.0)
+    robot.crash()
+    robot.drive(3.0)
+    robot.start()
+    robot.drive(5.0)
+    assert not robot.errors()
+    x, y, theta = se2.compose(robot.T_map_odom, robot.T_odom_ego).tolist()
+    robot.bench.feed("r1", type="initial_pose", x=x, y=y, theta=theta)
+    robot.drive(3.0)
+    assert max(robot.errors()) < 0.03
+
+
+@pytest.mark.parametrize("end", [(0.04, 0.03, 0.02), (0.003, 0.0, 0.0), (0.0, -0.09, 0.6)])
+def test_a_return_to_the_dock_is_no_reset_of_odom(build: Build, end: tuple[float, float, float]) -> None:
+    robot = build(STAYS)
+    robot.park()
+    robot.crash()
+    robot.drive(15.0)
+    robot.T_odom_ego = np.array(end)
+    robot.start()
+    robot.drive(5.0)
+    assert not robot.errors()
