@@ -6,12 +6,17 @@ Nav2's own bringup is not included, because its docking server drives without pa
 """
 
 import atexit
+import shutil
 from pathlib import Path
-from tempfile import NamedTemporaryFile
+from tempfile import mkdtemp
 
 from ament_index_python.packages import get_package_share_directory
+from dgorl_ros.errors import BringupError
 from dgorl_ros.names import to_ros_name
-from dgorl_ros.nav2_parameters import LIFECYCLE_MANAGER, BringupError, combine_parameters, find_site_map, to_yaml
+from dgorl_ros.nav2_map import export_map, find_site_map
+from dgorl_ros.nav2_parameters import LIFECYCLE_MANAGER, combine_parameters
+from dgorl_ros.nav2_release import check_release
+from dgorl_ros.yaml_files import write_mapping
 from launch import LaunchContext, LaunchDescription
 from launch.actions import DeclareLaunchArgument, OpaqueFunction
 from launch_ros.actions import Node
@@ -26,7 +31,9 @@ OPTIONAL = {
     "nav2_params": "A file with your changes to Nav2's parameters.",
     "dgorl_params": "A parameter file with further options of dgorl ros2.",
     "key": "This robot's signing key.",
+    "stamped_cmd_vel": "Whether cmd_vel is a TwistStamped instead of a Twist (default: false on Jazzy, later true).",
 }
+STAMPED = {"": None, "true": True, "false": False}
 FILES = ("team", "topic_map", "nav2_params", "dgorl_params", "key")
 SERVERS = {
     "map_server": "nav2_map_server",
@@ -42,10 +49,12 @@ RESPAWN_DELAY_S = 1.0
 
 
 def check_arguments(arguments: dict[str, str]) -> None:
-    """Raise BringupError for a missing file or a bad limit, before any node starts."""
+    """Raise BringupError for a missing file or a bad value, before any node starts."""
     for name in FILES:
         if arguments[name] and not Path(arguments[name]).is_file():
             raise BringupError(f"{name}:={arguments[name]} names no file; give its path, without `~`")
+    if arguments["stamped_cmd_vel"].lower() not in STAMPED:
+        raise BringupError(f"stamped_cmd_vel must be true or false, got {arguments['stamped_cmd_vel']!r}")
     try:
         is_valid = 0 < float(arguments["max_sigma"]) < float("inf")
     except ValueError:
@@ -55,19 +64,24 @@ def check_arguments(arguments: dict[str, str]) -> None:
 
 
 def write_parameters(arguments: dict[str, str]) -> str:
-    """Write Nav2's parameters to a file that lasts until the launch ends, and return its path."""
+    """Write Nav2's map and parameters to files that last until the launch ends, and return the latter's path."""
+    bringup = Path(get_package_share_directory("nav2_bringup"))
+    check_release(bringup)
+    folder = Path(mkdtemp(prefix="dgorl_nav2_"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
     content = combine_parameters(
-        Path(get_package_share_directory("nav2_bringup"), "params", "nav2_params.yaml"),
+        bringup / "params" / "nav2_params.yaml",
         Path(get_package_share_directory("dgorl_ros"), "config", "nav2.yaml"),
         Path(arguments["nav2_params"]) if arguments["nav2_params"] else None,
         robot=arguments["robot"],
         namespace=arguments["namespace"],
-        site_map=find_site_map(Path(arguments["team"])),
+        site_map=export_map(find_site_map(Path(arguments["team"])), folder / "map"),
+        is_stamped=STAMPED[arguments["stamped_cmd_vel"].lower()],
+        find_share=get_package_share_directory,
     )
-    with NamedTemporaryFile("w", encoding="utf-8", prefix="dgorl_nav2_", suffix=".yaml", delete=False) as file:
-        file.write(to_yaml(content))
-    atexit.register(Path(file.name).unlink, missing_ok=True)
-    return file.name
+    file = folder / "parameters.yaml"
+    write_mapping(file, content)
+    return str(file)
 
 
 def create_nodes(context: LaunchContext) -> list[Node]:

@@ -3,6 +3,7 @@
 Examples:
   dgorl convert logs/lab lab.mcap
   dgorl convert team.pyfg logs/team
+  dgorl convert hall.yaml maps/hall --to nav2
 """
 
 from __future__ import annotations
@@ -20,12 +21,14 @@ from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.evaluation.sightings import of_folder, of_records, within
-from dgorl.io.output_files import check_new
+from dgorl.io.output_files import check_new, new_path
 from dgorl.io.text import counted, json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
 from dgorl.logs.time_span import crop, find_span
+from dgorl.occupancy.files import MAP_FILE, read_map, write_map
 
 MCAP = TARGETS["mcap"]
+NAV2 = "nav2"
 
 
 @dataclass(frozen=True)
@@ -36,8 +39,9 @@ class Options:
     """A log in any format that `dgorl run` reads."""
     out: Positional[Annotated[Path, arg(metavar="OUT")]]
     """A new file, whose suffix selects the format (.mcap, .pyfg, .g2o, .tum), or a new folder for a DGORL log."""
-    to: Annotated[str | None, one_of(tuple(TARGETS)), arg(help_behavior_hint="")] = None
-    """The format, if the suffix does not give it: dgorl, pyfg, g2o, mcap or tum (a folder of trajectories)."""
+    to: Annotated[str | None, one_of((*TARGETS, NAV2)), arg(help_behavior_hint="")] = None
+    """The format, if the suffix does not give it: dgorl, pyfg, g2o, mcap or tum (a folder of trajectories). With
+    nav2, the input is an occupancy map's YAML file, and the folder gets a copy that Nav2 reads as DGORL does."""
     drop: Names = ()
     """Leave out a kind of measurement, a robot, `estimates`, or other data that the target format cannot hold."""
     estimates: Folder = None
@@ -56,6 +60,9 @@ class Options:
 
 def main(options: Options) -> None:
     """Convert the log, and report any changes that the format required. Raises DgorlError."""
+    if options.to == NAV2:
+        _convert_map(options)
+        return
     target = target_of(options.out, options.to)
     if options.estimates is not None and (target is not MCAP or "estimates" in options.drop):
         raise DgorlError(f"{options.estimates}: --estimates requires MCAP output without `--drop estimates`")
@@ -91,3 +98,14 @@ def main(options: Options) -> None:
         print(json_line({"log": str(options.out), "robots": list(log.robots), "measurements": count}))
     else:
         print(printable(f"{options.out}: {counted(len(log.robots), 'robot')}, {count} measurements"))
+
+
+def _convert_map(options: Options) -> None:
+    if options != Options(options.log, options.out, NAV2, json=options.json):
+        raise DgorlError("command line: --to nav2 converts a map and no log; remove all other options but --json")
+    site_map = read_map(options.log)
+    with new_path(options.out, remedy=REMEDY) as folder:
+        folder.mkdir()
+        write_map(site_map, folder)
+    written = options.out / MAP_FILE
+    print(json_line({"site_map": str(written)}) if options.json else printable(f"{written}: an occupancy map"))

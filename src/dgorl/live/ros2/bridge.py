@@ -8,6 +8,7 @@ threads, so that a slow network never delays the agent.
 from __future__ import annotations
 
 import logging
+import os
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -28,6 +29,8 @@ from dgorl.protocol.bundles.bundle import Moved
 DISCOVERY_PERIOD_S = 0.3
 QUEUE_LENGTH = 4
 """If more estimates than this wait to be published, the oldest is dropped."""
+DISTRIBUTIONS_WITHOUT_PERMIT = ("dashing", "eloquent", "foxy", "galactic", "humble", "iron")
+"""Before Jazzy, Nav2's collision monitor is missing, or only ignores an outdated source."""
 
 log = logging.getLogger("dgorl.ros2")
 
@@ -43,6 +46,8 @@ class Bridge:
         self, settings: BridgeSettings, node: Node, send_line: Callable[[bytes], None], *, subscribe_early: bool
     ) -> None:
         self._settings, self._node = settings, node
+        if settings.max_sigma is not None:
+            _warn_of_ignored_permit()
         self._inputs = Inputs(settings, node, send_line, subscribe_early=subscribe_early)
         try:
             self._outputs = Outputs(settings, node, self._inputs)
@@ -156,3 +161,12 @@ class Bridge:
                     self._has_output.clear()
             except (DgorlError, RuntimeError) as error:
                 log.error("cannot publish an estimate", extra={"fields": {"why": str(error)}})
+
+
+def _warn_of_ignored_permit() -> None:
+    distribution = os.environ.get("ROS_DISTRO", "").lower()
+    if distribution in DISTRIBUTIONS_WITHOUT_PERMIT:
+        log.warning(
+            f"--max-sigma stops no robot with the Nav2 of {distribution.capitalize()}, which ignores a revoked drive "
+            "permit; use Jazzy or later"
+        )

@@ -170,3 +170,15 @@ def test_a_bad_limit_is_refused(tmp_path: Path, sigma: float, localizer: bool) -
 
 def test_the_manual_lists_every_reason() -> None:
     assert all(f"\n| `{reason}` |" in PAGE for reason in StopReason)
+
+
+@pytest.mark.parametrize(("distribution", "is_ignored"), [("humble", True), ("iron", True), ("jazzy", False)])
+def test_the_node_warns_where_nav2_ignores_the_permit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, distribution: str, is_ignored: bool
+) -> None:
+    warnings: list[str] = []
+    monkeypatch.setattr("dgorl.live.ros2.bridge.log.warning", warnings.append)
+    monkeypatch.setenv("ROS_DISTRO", distribution)
+    settings = settings_of(tmp_path, localizer=True, max_sigma=0.7)
+    Bridge(settings, FakeNode({}), lambda _: None, subscribe_early=True).close()
+    assert any(distribution.capitalize() in each for each in warnings) == is_ignored
