@@ -50,7 +50,11 @@ class TimedMessage(NamedTuple):
 
 
 def nanoseconds(stamp: float) -> int:
-    """Convert seconds to nanoseconds. Multiplying a Unix time by 1e9 directly would be off by about 100 ns."""
+    """Convert seconds to ROS time. Multiplying a Unix time by 1e9 directly would be off by about 100 ns.
+
+    ROS has no negative times, so an update that came before a log's first measurement at 0 s is recorded at zero.
+    """
+    stamp = max(stamp, 0.0)
     whole = floor(stamp)
     return whole * 1_000_000_000 + round((stamp - whole) * 1e9)
 

@@ -71,6 +71,15 @@ def test_a_journal_round_trip() -> None:
     assert_same(log, round_trip(log))
 
 
+def test_updates_before_the_time_zero_keep_their_times(tmp_path: Path) -> None:
+    step = Odometry("r1", 0.0, 0.5, 1.0, 0.0)
+    steps = (LiveStep(-1.0, ()), LiveStep(-0.5, ()), LiveStep(0.5, (Part((step,)),)))
+    log = Log(Path("made"), ("r1", "r2"), in_order([step]), live=Live("r1", steps))
+    poses = WorldSeries("r1", np.array([-1.0, 0.5]), np.zeros((2, 3)), np.array([np.eye(3)] * 2))
+    write_mcap(log, tmp_path / "log.mcap", [poses])
+    assert_same(log, formats.read(tmp_path / "log.mcap"))
+
+
 def test_the_foxglove_reader_opens_the_exported_file(tmp_path: Path) -> None:
     """Messages are in time order and have types that viewers draw, and estimates are in the right frame."""
     log = simulate(Scenario(robots=2, steps=10, sensors=("range",)))
