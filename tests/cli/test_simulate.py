@@ -12,7 +12,9 @@ from dgorl import Scenario, simulate
 from dgorl.cli.commands import simulate as command
 from dgorl.cli.parsing import parse
 from dgorl.errors import OutputError, SizeLimitError
+from dgorl.logs import formats
 from dgorl.logs.writer import write_folder
+from dgorl.occupancy.files import MAP_FILES
 from dgorl.simulation.saving import SIMULATED
 
 SMALL = Scenario(robots=3, steps=4)
@@ -108,3 +110,24 @@ def test_oversized_scenarios_are_refused(options: dict[str, Any]) -> None:
 
 def test_a_large_sparse_team_is_accepted() -> None:
     assert Scenario(robots=500, steps=1000, area=1000.0).duration == 500
+
+
+@pytest.mark.parametrize("names", [("site_map.yaml", "hall.pgm"), ("hall.yaml", "site_map.pgm"), MAP_FILES])
+@pytest.mark.parametrize("first", [(), ("--route", "shift", "--racks", "1", "--area", "12")])
+def test_a_users_map_stays_if_the_simulation_writes_none(tmp_path: Path, names: Any, first: Any) -> None:
+    run(tmp_path / "log", *first)
+    for name in names:
+        (tmp_path / "log" / name).write_text("mine")
+    before = contents(tmp_path / "log")
+    run(tmp_path / "log", "--seed", "1")
+    after = contents(tmp_path / "log")
+    assert all(after.get(name) == before.get(name) for name in (*names, *MAP_FILES))
+    assert [path.name for path in tmp_path.iterdir()] == ["log"]
+
+
+def test_the_file_of_settings_may_lie_in_the_log(tmp_path: Path) -> None:
+    run(tmp_path)
+    for name in ("settings.yaml", "notes.yaml"):
+        (tmp_path / name).write_text("period: 1.0")
+    (note,) = formats.read(tmp_path, config=tmp_path / ".." / tmp_path.name / "settings.yaml").notes
+    assert note.endswith("are not read: notes.yaml.")

@@ -42,20 +42,21 @@ from dgorl.sensing.screening import screen
 _BETWEEN_ROBOTS = (*(kind.plural for kind in KINDS), "relative_poses")
 
 
-def read_folder(path: Path, members: Mapping[str, Any] = MappingProxyType({})) -> Log:
+def read_folder(path: Path, members: Mapping[str, Any] = MappingProxyType({}), config: Path | None = None) -> Log:
     """Read a log folder. Raises LogError with the file and the line of anything that is corrupt or ambiguous.
 
-    ``members`` are the user's settings, which may declare the beacons that team.yaml lacks.
+    ``members`` are the user's settings, which may declare the beacons that team.yaml lacks. ``config`` is their file,
+    which may lie in the folder.
     """
-    return _FolderReader(path, members).read()
+    return _FolderReader(path, members, config).read()
 
 
 class _FolderReader:
     """Reads one log folder, and holds what its tables share: the team, the time unit and the report of skipped rows."""
 
-    def __init__(self, path: Path, members: Mapping[str, Any]) -> None:
+    def __init__(self, path: Path, members: Mapping[str, Any], config: Path | None) -> None:
         self._path, self._report = path, ReadReport()
-        self._files = find_files(path, self._report)
+        self._files = find_files(path, self._report, [config] if config else [])
         self._team_path = self._files["team"][0].path if "team" in self._files else path / "team.yaml"
         team = read_team(self._team_path) if "team" in self._files else TeamYaml(())
         self._team = team.with_beacons(members.get("beacons", {}))

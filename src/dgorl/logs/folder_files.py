@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -83,14 +84,15 @@ def has_odometry_tables(folder: Path) -> bool:
     return any(role == "odometry" for role, _ in named) and not is_all_tum
 
 
-def find_files(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
+def find_files(folder: Path, report: ReadReport, used: Collection[Path] = ()) -> dict[str, list[TableFile]]:
     """Return the files to read, by content: ``team``, ``terrain`` or the name of a table such as ``ranges``.
 
     All fallbacks come last, because only the content of the other files shows which robots need them.
-    Data files that are not chosen are listed in the report. Raises LogError if the folder cannot be listed.
+    Data files that are not chosen are listed in the report, unless they are ``used`` otherwise. Raises LogError if the
+    folder cannot be listed.
     """
     chosen = {}
-    for role, files in _candidates(folder, report).items():
+    for role, files in _candidates(folder, report, used).items():
         best = min(files, key=_preference)
         chosen[role] = [file for file in files if _preference(file) == _preference(best)] if best.qualifier else [best]
         fallbacks = (file for file in files if file.is_fallback and file not in chosen[role])
@@ -111,15 +113,18 @@ def _preference(file: TableFile) -> tuple[bool, int, int, bool]:
     return False, file.rank, suffix_rank, not file.path.name.islower()
 
 
-def _candidates(folder: Path, report: ReadReport) -> dict[str, list[TableFile]]:
+def _candidates(folder: Path, report: ReadReport, used: Collection[Path] = ()) -> dict[str, list[TableFile]]:
     roles: dict[str, list[TableFile]] = defaultdict(list)
     others = []
     files = list(_files(folder))
     other_topics = _find_other_topics([path for path, _ in files])
+    used_paths = set(map(os.path.realpath, used))
     for path, subfolder in files:
         name, suffix = str(path.relative_to(folder)), path.suffix.lower()
         if not subfolder and path.name.lower() in _SINGLE_FILES:
             roles[_SINGLE_FILES[path.name.lower()]].append(TableFile(path, rank=len(path.name)))
+        elif os.path.realpath(path) in used_paths:
+            continue
         elif path in other_topics:
             others.append(name)
         elif suffix in _TABLE_SUFFIXES and (found := _table_role(path, subfolder)):

@@ -140,6 +140,6 @@ def _read(path: Path, found: Format, bag: BagOptions, landmarks: bool) -> Log:
 
         return read_journal(path)
     if found is Format.FOLDER:
-        return read_folder(path, load_members(bag.config))
+        return read_folder(path, load_members(bag.config), bag.config)
     readers = {Format.PYFG: read_pyfg, Format.G2O: read_g2o, Format.TUM: read_tum}
     return readers[found](path)

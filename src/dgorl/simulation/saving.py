@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Collection
 from pathlib import Path
 
 from dgorl.errors import OutputError
@@ -28,7 +29,7 @@ _SIMULATED_TEAM = re.compile(r"robots: \[r1,\s+r2(,\s+r\d+)*\]\nstart:\n.*^start
 
 def check_replaceable(folder: Path) -> None:
     """Raise OutputError if :func:`save_simulated` would refuse to write to ``folder``. Nothing is written."""
-    _files_to_move_aside(folder)
+    _files_to_move_aside(folder, ())
 
 
 def save_simulated(log: Log, folder: Path, site_map: OccupancyMap | None = None) -> Path | None:
@@ -37,8 +38,11 @@ def save_simulated(log: Log, folder: Path, site_map: OccupancyMap | None = None)
     The ``site_map`` is written even if the log does not declare it.
     Raises OutputError if ``folder`` holds a recording or unrelated files, or if writing fails.
     """
-    old_files, backup = _files_to_move_aside(folder), None
-    with output_folder(folder, _OUTPUT_NAME) as staging:
+    writes_map = bool(site_map or log.configuration.get("site_map"))
+    kept = MAP_FILES if not writes_map and _holds_users_map(folder) else ()
+    old_files = _files_to_move_aside(folder, kept)
+    backup = None
+    with output_folder(folder, _OUTPUT_NAME, retain=kept) as staging:
         write_folder(log, staging, SIMULATED)
         if site_map is not None:
             write_map(site_map, staging)
@@ -51,10 +55,16 @@ def save_simulated(log: Log, folder: Path, site_map: OccupancyMap | None = None)
     return backup
 
 
-def _files_to_move_aside(folder: Path) -> list[str]:
-    """Return the files of an earlier log that must be kept. Raises OutputError if the folder must not be used."""
+def _holds_users_map(folder: Path) -> bool:
+    """Return whether a file with the name of a simulated map was written or edited by the user."""
+    own = own_files(folder, _OUTPUT_NAME)
+    return any(os.path.lexists(folder / name) and name not in own for name in MAP_FILES)
+
+
+def _files_to_move_aside(folder: Path, kept: Collection[str]) -> list[str]:
+    """Return the files of an earlier log that must be saved. Raises OutputError if the folder must not be used."""
     check_output(folder, _OUTPUT_NAME)
-    present = [name for name in _LOG_FILES if os.path.lexists(folder / name)]
+    present = [name for name in _LOG_FILES if name not in kept and os.path.lexists(folder / name)]
     if not present and folder.is_dir() and any(not entry.name.startswith(".") for entry in folder.iterdir()):
         raise OutputError(f"{folder}: this folder holds other files and no simulated log; {CHOOSE_ANOTHER}")
     if own_files(folder, _OUTPUT_NAME).keys() >= set(present):
