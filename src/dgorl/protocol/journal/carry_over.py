@@ -10,7 +10,7 @@ import msgspec
 from dgorl.configuration import ANTENNA_MARK
 from dgorl.estimator.saved.state import OutdatedFixes, SavedState
 from dgorl.estimator.sensors.obstacles import EXCESS
-from dgorl.protocol.journal.schema import Run
+from dgorl.protocol.journal.schema import Run, with_hashed_map
 from dgorl.protocol.releases import Settings
 
 _OF_SENSORS = ("motion", "radio", "ranging", "bearings", "priors", "calibration", "corrections")
@@ -23,7 +23,7 @@ def carry_over(saved: Run | None, run: Run) -> SavedState | None:
     """Return the state with which a new ``run`` begins. ``saved`` is the run that saved last, with its newest state."""
     if saved is None or saved.state is None:
         return None
-    old, new = (msgspec.json.decode(msgspec.json.encode(each.settings)) for each in (saved, run))
+    old, new = (msgspec.json.decode(msgspec.json.encode(with_hashed_map(each).settings)) for each in (saved, run))
     added_or_retired = set(saved.robots) ^ set(run.robots)
     with_new_key = {robot for robot, key in saved.keys.items() if run.keys.get(robot, key) != key}
     replaced = added_or_retired | with_new_key

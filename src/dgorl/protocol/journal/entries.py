@@ -26,6 +26,7 @@ from dgorl.protocol.journal.schema import (
     jumps_of,
     saved_of,
     sensors_of,
+    with_hashed_map,
 )
 
 BATCH = 800
@@ -114,7 +115,8 @@ class Entries:
 
     def set_saved(self, run: Run) -> None:
         """Replace the estimator's saved state, which ``run`` holds together with its settings."""
-        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('saved', ?)", (msgspec.json.encode(run).decode(),))
+        text = msgspec.json.encode(with_hashed_map(run)).decode()
+        self._database.execute("INSERT OR REPLACE INTO facts VALUES ('saved', ?)", (text,))
 
     def saved(self) -> Run | None:
         """Return what ``set_saved`` has stored, or None."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -104,6 +105,18 @@ class Run:
     def given(self) -> tuple[RelativePose, ...]:
         """The known initial poses that the estimator received in this run."""
         return self.starts if self.since is None else tuple(s for s in self.starts if s.stamp >= self.since)
+
+
+def with_hashed_map(run: Run) -> Run:
+    """Return the run with a hash in place of its site map, which can have megabytes.
+
+    A saved state is written every minute, and only needs to show whether the map has changed since.
+    """
+    stored = run.settings.get("site_map")
+    if not isinstance(stored, Mapping):
+        return run
+    digest = blake2b(msgspec.json.encode(stored, order="sorted"), digest_size=16).hexdigest()
+    return replace(run, settings={**run.settings, "site_map": digest})
 
 
 def read_run(body: bytes) -> Run:

@@ -1,13 +1,17 @@
 """A saved state keeps only what still holds under the settings and the keys of the next run."""
 
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
 
 from dgorl import Fix, RelativePose
 from dgorl.estimator.saved.state import SavedComponent, SavedMember, SavedState
+from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.journal.carry_over import carry_over
-from dgorl.protocol.journal.schema import Run
+from dgorl.protocol.journal.journal import Journal
+from dgorl.protocol.journal.schema import Run, connect, facts_of
+from tests.support.site_maps import map_of
 
 LEFT, RIGHT, MOVED = [1.0, 2.0, 0.5], [4.0, 2.0, 0.5], [6.0, 2.0, 0.5]
 COMPONENT = SavedComponent((SavedMember("r1", 1, (1.0, 2.0, 0.5), 50.0),), (1.0, 0.0, 0.0, 1.0, 0.0, 1.0), True)
@@ -122,3 +126,18 @@ def test_the_poses_of_beacons_are_carried_over():
 
 def test_nothing_is_carried_over_without_a_state():
     assert carry_over(None, RUN) is carry_over(replace(RUN, state=None), RUN) is None
+
+
+def test_a_saved_state_holds_no_map_but_notices_another(path):
+    state = replace(STATE, calibration={"": {"obstacle_excess": (0.1, 0.01)}})
+    first, second = ({"site_map": map_of((x, 0, x + 1, 8)).as_data()} for x in (3, 5))
+    roster = Roster("lab", dict.fromkeys(RUN.robots), insecure=True)
+    with closing(Journal.open(path, "r1", roster, settings=first, keep=60.0)) as journal:
+        journal.set_state(state)
+    with closing(connect(path, "ro")) as database:
+        assert first["site_map"]["cells"] not in facts_of(database)["saved"]
+    for settings, expected in ((first, state.calibration), (second, {"": {}})):
+        with closing(Journal.open(path, "r1", roster, settings=settings, keep=60.0)) as journal:
+            assert journal.state.calibration == expected
+    with_whole_map = replace(RUN, settings=first, state=state)  # Release 0.10.0 saves that.
+    assert carry_over(with_whole_map, with_whole_map).calibration == state.calibration
