@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import re
 import warnings
+from collections.abc import Iterator
+from contextlib import closing
 from math import isfinite, isnan
 from pathlib import Path, PureWindowsPath
 from typing import Annotated, BinaryIO, Literal
@@ -16,7 +18,7 @@ from dgorl.errors import LogError
 from dgorl.io import size_limits
 from dgorl.io.input_files import read_input
 from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, yaml_text
-from dgorl.occupancy.grid import FREE, OCCUPIED, UNKNOWN, Cells, OccupancyMap
+from dgorl.occupancy.grid import FREE, OCCUPIED, STRIP_ROWS, UNKNOWN, Cells, OccupancyMap
 
 REMEDY = "give the YAML file that Nav2's map saver wrote beside the image"
 MAP_FILE = "site_map.yaml"
@@ -27,8 +29,6 @@ SAVED_SHADES = np.array([254, 205, 0], np.uint8)
 """The shade that Nav2's map saver gives each state."""
 
 _PGM_HEADER = re.compile(rb"P5\s(?:#[^\n]*\n|\s)*(\d{1,9})\s+(\d{1,9})\s+255\s")
-_STRIP_ROWS = 64
-"""An image is converted in strips, because each step would otherwise need several times its memory."""
 _Probability = Annotated[float, msgspec.Meta(ge=0.0, le=1.0)]
 
 
@@ -47,12 +47,13 @@ class _Description(msgspec.Struct, frozen=True):
 def read_map(path: Path) -> OccupancyMap:
     """Read a map's YAML file and its image. Raises LogError or SizeLimitError."""
     description = _read_description(path)
-    cells = _read_image(_find_image(path.parent, description.image), _classify_shades(description), path)
-    if cells.min(initial=UNKNOWN) == cells.max(initial=UNKNOWN):
+    strips = _read_image(_find_image(path.parent, description.image), _classify_shades(description), path)
+    site_map = OccupancyMap.from_strips(strips, description.resolution, description.origin, path.absolute())
+    if all((strip == UNKNOWN).all() for strip in site_map.strips()):
         raise LogError(path, None, "no cell of the map is free or occupied; check `free_thresh` and `occupied_thresh`")
-    if not isfinite(description.resolution * sum(cells.shape) + sum(map(abs, description.origin))):
+    if not isfinite(description.resolution * sum(site_map.shape) + sum(map(abs, description.origin))):
         raise LogError(path, None, f"`resolution` or `origin` is too large; {REMEDY}")
-    return OccupancyMap.from_cells(cells[::-1], description.resolution, description.origin, path.absolute())
+    return site_map
 
 
 def list_map_files(path: Path) -> tuple[Path, ...]:
@@ -112,36 +113,38 @@ def _find_image(folder: Path, name: str) -> Path:
     return next(filter(os.path.exists, paths), paths[0])
 
 
-def _read_image(path: Path, states: Cells, named_in: Path) -> Cells:
-    """Return the state of each pixel, given the ``states`` (256,) of the shades from black to white."""
+def _read_image(path: Path, states: Cells, named_in: Path) -> Iterator[Cells]:
+    """Yield the states of the pixels in strips from the bottom up, given the ``states`` (256,) of the shades."""
     try:
         with path.open("rb") as file:
             header = _PGM_HEADER.match(file.read(4096))
             if header is None:
-                return _decode_picture(path, states)
-            file.seek(header.end())
-            return _decode_pgm(file, _allocate(int(header[2]), int(header[1]), path), states)
+                yield from _decode_picture(path, states)
+            else:
+                yield from _decode_pgm(file, header, path, states)
     except (OSError, ValueError, SyntaxError) as error:
         cause = getattr(error, "strerror", None) or "it is damaged, too large, or no PGM, PNG, BMP, JPEG or TIFF file"
         raise LogError(path, None, f"the map's image cannot be read: {cause}; check `image` in {named_in}") from error
 
 
-def _allocate(rows: int, columns: int, path: Path) -> Cells:
+def _plan_strips(rows: int, columns: int, path: Path) -> list[tuple[int, int]]:
+    """Return the first row and the end of each strip of an image, from the bottom up."""
     size_limits.MAP_CELLS.check(rows * columns, path, "save the map at a coarser resolution")
     if rows * columns == 0:
         raise ValueError("the image is empty")
-    return np.empty((rows, columns), np.uint8)
+    return [(max(bottom - STRIP_ROWS, 0), bottom) for bottom in range(rows, 0, -STRIP_ROWS)]
 
 
-def _decode_pgm(file: BinaryIO, cells: Cells, states: Cells) -> Cells:
-    """Fill the ``cells`` from the map saver's usual format. That spares an agent the memory of an image library."""
-    for top in range(0, len(cells), _STRIP_ROWS):
-        strip = cells[top : top + _STRIP_ROWS]
-        strip[:] = states[np.frombuffer(file.read(strip.size), np.uint8).reshape(strip.shape)]
-    return cells
+def _decode_pgm(file: BinaryIO, header: re.Match[bytes], path: Path, states: Cells) -> Iterator[Cells]:
+    """Decode the map saver's usual format. That spares an agent the memory of an image library."""
+    columns = int(header[1])
+    for top, bottom in _plan_strips(int(header[2]), columns, path):
+        file.seek(header.end() + top * columns)
+        shades = np.frombuffer(file.read((bottom - top) * columns), np.uint8).reshape(bottom - top, columns)
+        yield states[shades[::-1]]
 
 
-def _decode_picture(path: Path, states: Cells) -> Cells:
+def _decode_picture(path: Path, states: Cells) -> Iterator[Cells]:
     from PIL import Image
 
     with warnings.catch_warnings():
@@ -150,18 +153,15 @@ def _decode_picture(path: Path, states: Cells) -> Cells:
             image = Image.open(path, formats=("PPM", "PNG", "BMP", "JPEG", "TIFF"))
         except Image.DecompressionBombError as error:
             raise ValueError("the image is too large") from error
-        with image:
-            cells = _allocate(image.height, image.width, path)
-            for top in range(0, image.height, _STRIP_ROWS):
-                bottom = min(top + _STRIP_ROWS, image.height)
+        with closing(image):
+            for top, bottom in _plan_strips(image.height, image.width, path):
                 strip = image.crop((0, top, image.width, bottom))
                 if image.mode.startswith("I"):  # It has 16 bits.
-                    cells[top:bottom] = states[(np.asarray(strip) >> 8).astype(np.uint8)]
+                    yield states[(np.asarray(strip)[::-1] >> 8).astype(np.uint8)]
                     continue
-                colors = np.asarray(strip.convert("RGBA"))
+                colors = np.asarray(strip.convert("RGBA"))[::-1]
                 shades = colors[..., :3].sum(axis=2, dtype=np.uint16) // 3
-                cells[top:bottom] = np.where(colors[..., 3] == 255, states[shades], UNKNOWN)
-    return cells
+                yield np.where(colors[..., 3] == 255, states[shades], np.uint8(UNKNOWN))
 
 
 def _classify_shades(description: _Description) -> Cells:

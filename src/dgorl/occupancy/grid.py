@@ -5,15 +5,15 @@ from __future__ import annotations
 import zlib
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from base64 import b64decode, b64encode
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
-from math import isfinite
+from math import isfinite, prod
 from pathlib import Path
 from typing import Annotated, Any
 
 import msgspec
 import numpy as np
-from numpy.typing import NDArray
+from numpy.typing import ArrayLike, NDArray
 
 from dgorl import _core, se2
 from dgorl.errors import ConfigurationError
@@ -21,6 +21,11 @@ from dgorl.io.size_limits import MAP_CELLS
 
 FREE, UNKNOWN, OCCUPIED = range(3)
 """The states of a cell."""
+
+STRIP_ROWS = 64
+"""A map is converted in strips, because an agent has no memory for all cells of the largest maps."""
+FINEST_OBSTACLE_CELLS = 36_000_000
+"""The obstacles of a larger map get cells of twice the side. While they are built, each cell needs 2.25 bytes."""
 
 Cells = NDArray[np.uint8]
 
@@ -53,10 +58,21 @@ class OccupancyMap:
         cls, cells: Cells, resolution: float, origin: tuple[float, float, float], file: Path | None = None
     ) -> OccupancyMap:
         """Return the map with these states (rows, columns). The first row has the least y."""
+        return cls.from_strips([cells], resolution, origin, file)
+
+    @classmethod
+    def from_strips(
+        cls, strips: Iterable[Cells], resolution: float, origin: tuple[float, float, float], file: Path | None = None
+    ) -> OccupancyMap:
+        """Return the map whose rows come in several arrays, from the least y on."""
         compressor = zlib.compressobj()
-        compressed = b"".join(compressor.compress(row.tobytes()) for row in cells) + compressor.flush()
-        rows, columns = cells.shape
-        return cls(_Content(resolution, origin, rows, columns, b64encode(compressed).decode()), file)
+        parts: list[bytes] = []
+        columns = 0
+        for strip in strips:
+            parts += (compressor.compress(row.tobytes()) for row in strip)
+            columns = strip.shape[1]
+        compressed = b"".join(parts) + compressor.flush()
+        return cls(_Content(resolution, origin, len(parts), columns, b64encode(compressed).decode()), file)
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> OccupancyMap:
@@ -66,7 +82,8 @@ class OccupancyMap:
             if problem := MAP_CELLS.problem(content.rows * content.columns):
                 raise ValueError(problem)
             restored = cls(content)
-            if restored.cells().max() > OCCUPIED or not isfinite(content.resolution + sum(content.origin)):
+            largest = max(strip.max() for strip in restored.strips())
+            if largest > OCCUPIED or not isfinite(content.resolution + sum(content.origin)):
                 raise ValueError("a value is out of range")
         except (msgspec.ValidationError, ValueError, zlib.error) as error:
             what = f"`site_map` is neither a path nor an intact stored map: {error}"
@@ -77,21 +94,43 @@ class OccupancyMap:
         """Return the whole map as plain data, for YAML and JSON."""
         return {**msgspec.structs.asdict(self._content), "origin": list(self.origin)}
 
-    def cells(self) -> Cells:
-        """Return the states (rows, columns). The first row has the least y."""
-        cells = np.empty((self._content.rows, self._content.columns), np.uint8)
+    @property
+    def shape(self) -> tuple[int, int]:
+        """The numbers of rows and columns."""
+        return self._content.rows, self._content.columns
+
+    def strips(self, height: int = STRIP_ROWS) -> Iterator[Cells]:
+        """Yield the states in read-only arrays of ``height`` rows, from the least y on. The last may have fewer."""
+        rows, columns = self.shape
         decompressor = zlib.decompressobj()
         rest = b64decode(self._content.cells)
-        for part in np.array_split(cells, 16):  # One call would need twice the map's memory.
-            if part.size:
-                part[:] = np.frombuffer(decompressor.decompress(rest, part.size), np.uint8).reshape(part.shape)
-                rest = decompressor.unconsumed_tail
+        for first in range(0, rows, height):
+            count = min(height, rows - first)
+            yield np.frombuffer(decompressor.decompress(rest, count * columns), np.uint8).reshape(count, columns)
+            rest = decompressor.unconsumed_tail
+
+    def cells(self, factor: int = 1) -> Cells:
+        """Return the states (rows, columns). The first row has the least y.
+
+        Each square of ``factor`` by ``factor`` cells becomes one cell with their greatest state, so no wall is lost.
+        """
+        rows, columns = self.shape
+        cells = np.zeros((-(-rows // factor), -(-columns // factor)), np.uint8)
+        for number, strip in enumerate(self.strips(factor * STRIP_ROWS)):
+            for row, column in np.ndindex(factor, factor):
+                part = strip[row::factor, column::factor]
+                target = cells[number * STRIP_ROWS :][: part.shape[0], : part.shape[1]]
+                np.maximum(target, part, out=target)
         return cells
+
+    def to_grid(self, positions: ArrayLike) -> se2.Array:
+        """Return the column and the row (..., 2) of world positions, in cells from the grid's corner."""
+        return se2.transform(se2.inverse(np.array(self.origin)), positions) / self.resolution
 
     def are_free(self, positions: se2.Array) -> NDArray[np.bool_]:
         """Return which world positions (N, 2) lie in a free cell of the grid."""
         cells = self.cells()
-        at = se2.transform(se2.inverse(np.array(self.origin)), positions) / self.resolution
+        at = self.to_grid(positions)
         is_inside = ((at >= 0) & (at < cells.shape[::-1])).all(axis=1)
         columns, rows = at[is_inside].astype(int).T
         is_free = np.zeros(len(positions), bool)
@@ -106,15 +145,16 @@ class OccupancyMap:
     @cached_property
     def digest(self) -> str:
         """A short hash of the content, which does not depend on the file's name or format."""
-        cells = self.cells()
-        digest = blake2b(np.array([self.resolution, *self.origin, *cells.shape], "<f8").tobytes(), digest_size=6)
-        digest.update(cells.data)
+        digest = blake2b(np.array([self.resolution, *self.origin, *self.shape], "<f8").tobytes(), digest_size=6)
+        for strip in self.strips():
+            digest.update(strip.data)
         return digest.hexdigest()
 
     @cached_property
     def obstacles(self) -> _core.ObstacleGrid:
         """The obstacles in the core."""
-        return _core.ObstacleGrid(self.cells(), self.resolution, self.origin)
+        factor = 1 if prod(self.shape) <= FINEST_OBSTACLE_CELLS else 2
+        return _core.ObstacleGrid(self.cells(factor), factor * self.resolution, self.origin)
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, OccupancyMap) and self.digest == other.digest
