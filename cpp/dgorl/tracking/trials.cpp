@@ -11,6 +11,9 @@ namespace {
 // Recorded commands have at least 28 %, and measured twists at most 4 %.
 constexpr double kRepeatedShare = 0.15, kRepeatedTime = 1.0;
 constexpr double kLeastWidening = 1.1;  // A smaller factor on a prior variance is not worth an update.
+// An offset's prior is widened only once the measurements have removed this share of its variance. Merged
+// hypotheses shift its mean too, which every widening would otherwise amplify, and the next one would follow.
+constexpr double kLeastShown = 0.1;
 
 // Returns the evidence for some choices that the members' repeated twists have given so far.
 double command_evidence(const Mixture& mixture, const Choices& choices) {
@@ -66,8 +69,8 @@ void widen_prior(Mixture& mixture, int parameter) {
   for (Hypothesis& h : mixture.hypotheses) {
     const OwnPart own = own_part(mixture, h, parameter);
     const double before = h.widening_of(parameter);
-    // An offset that nothing shows is no evidence.
-    if (!(own.widening > kLeastWidening * before && own.variance < before * own.prior_variance)) continue;
+    const bool is_shown = own.variance < (1.0 - kLeastShown) * before * own.prior_variance;
+    if (!(own.widening > kLeastWidening * before && is_shown)) continue;
     // A measurement of zero with a negative variance takes back a part of the prior.
     const double negative = own.prior_variance / (1.0 / own.widening - 1.0 / before);
     std::vector<double> gain(h.gaussian.size());
