@@ -149,8 +149,12 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   if (const Wheels wheels = h.choices.wheels_of(number); wheels != Wheels::kRolling) {
     // Only wheels that spin shake a stalled robot.
     const double duration = wheels == Wheels::kStalled ? step.sum.moving : step.duration;
-    noise.diagonal() +=
-        accident_of(statistics, wheels, 0.0).variances(duration, member.odometry_record.senses_turn);
+    const Accident accident = accident_of(statistics, wheels, 0.0);
+    const bool senses_turn = member.odometry_record.senses_turn;
+    Vector3 variances = accident.variances(duration, senses_turn);
+    // A gyro misses a part of a violent turn, but it does not rest during one.
+    if (senses_turn) variances.z() = accident.variances(step.sum.moving, senses_turn).z();
+    noise.diagonal() += variances;
   }
   // On average, the error of a heading arises halfway through the step.
   const Matrix3 back = inverse_adjoint(Pose(0.5 * motion.x(), 0.5 * motion.y(), 0.5 * motion.z()));

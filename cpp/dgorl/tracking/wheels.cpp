@@ -79,7 +79,8 @@ void try_recoveries(Mixture& mixture, int member, const Vector3& twist) {
     branch(Wheels::kRolling, cost);
     if (is_stalled ? may_be_lost(mixture) : may_stall(mixture, twist))
       branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.accident_change_cost);
-    if (before == Wheels::kLost && mixture.members[member].odometry_record.senses_turn)
+    if (before == Wheels::kLost && mixture.members[member].odometry_record.senses_turn &&
+        !is_parked(twist, 1.0))
       branch(Wheels::kLifted, statistics.lifting_cost);
     // Without this, an accident would last for as long as nothing measures the robot.
     mixture.hypotheses[k].weight += std::log1p(-std::exp(-cost));
