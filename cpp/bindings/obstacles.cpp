@@ -30,6 +30,14 @@ nb::object count_on_lines(const ObstacleGrid& grid, nb::handle lines) {
   return to_numpy(counts);
 }
 
+nb::object measure_clearances(const ObstacleGrid& grid, nb::handle positions) {
+  const RowArgument<2> given("positions", positions);
+  std::vector<double> clearances;
+  for (nb::ssize_t k = 0; k < given.rows(); ++k)
+    clearances.push_back(grid.clearance(Vector2(given.data() + 2 * k)));
+  return to_numpy(clearances);
+}
+
 void make_site(Site* self, nb::handle statistics, std::shared_ptr<ObstacleGrid> map) {
   Site site{{}, std::move(map)};
 #define DGORL_READ(name) site.statistics.name = nb::cast<double>(statistics.attr(#name));
@@ -43,7 +51,8 @@ void make_site(Site* self, nb::handle statistics, std::shared_ptr<ObstacleGrid> 
 void bind_obstacles(nb::module_& m) {
   nb::class_<ObstacleGrid>(m, "ObstacleGrid")
       .def("__init__", &make_grid, "cells"_a, "resolution"_a, "origin"_a)
-      .def("count", &count_on_lines, "lines"_a);
+      .def("count", &count_on_lines, "lines"_a)
+      .def("clearances", &measure_clearances, "positions"_a);
   nb::class_<Site>(m, "Site").def("__init__", &make_site, "statistics"_a, "map"_a);
 }
 

@@ -286,6 +286,15 @@ std::vector<int> unconfirmed_members(const Run& run) {
   return out;
 }
 
+nb::list link_support(const Run& run) {
+  nb::list out;
+  for (int k = 0; k < run.track->mixture.size(); ++k) {
+    const LinkSupport found = find_link_support(run.track->mixture, k, run.track->stamp);
+    out.append(nb::make_tuple(found.measured_at, found.anchor_at, found.peer_at, found.is_agreed));
+  }
+  return out;
+}
+
 std::vector<double> aside_since(const Run& run) {
   std::vector<double> out;
   for (const Aside& each : run.track->aside)
@@ -431,6 +440,7 @@ void bind_tracking(nb::module_& m) {
       .def("accidents", &accidents_in)
       .def("stall_probabilities", &stall_probabilities)
       .def("unconfirmed", &unconfirmed_members)
+      .def("link_support", &link_support)
       .def("fault_evidence", &fault_evidence)
       .def("aside_since", &aside_since)
       .def("jumps", &jumps_of)

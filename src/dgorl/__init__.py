@@ -41,6 +41,9 @@ if TYPE_CHECKING:
         TeamFormation,
         TeamFrameStatus,
         TeamPose,
+        Witness,
+        WorldStatus,
+        WorldVerdict,
     )
     from dgorl.estimator.output.chain import chain
     from dgorl.localizer import Localizer, Team
@@ -122,6 +125,9 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "TeamFrameStatus",
     "TeamPose",
     "Tick",
+    "Witness",
+    "WorldStatus",
+    "WorldVerdict",
     "YawRate",
     "__version__",
     "chain",
@@ -143,7 +149,7 @@ _MODULES = {
     "estimate": (
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
-        *("TeamFrameStatus", "TeamPose"),
+        *("TeamFrameStatus", "TeamPose", "Witness", "WorldStatus", "WorldVerdict"),
     ),
     "sensing.kinds": ("relative_position",),
     "localizer": ("Localizer", "Team"),

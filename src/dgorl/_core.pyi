@@ -633,6 +633,8 @@ class ObstacleGrid:
     def __init__(self, cells: NDArray[np.uint8], resolution: float, origin: tuple[float, float, float]) -> None: ...
     def count(self, lines: ArrayLike) -> _Indices:
         """Return the number of obstacles (M,) between the world positions (x, y) at both ends of ``lines`` (M, 4)."""
+    def clearances(self, positions: ArrayLike) -> _Array:
+        """Return the distances (M,) in meters from some world positions (M, 2) to the nearest obstacle."""
 
 @final
 class Site:
@@ -751,6 +753,8 @@ class TrackerRun:
         """Return for each member the probability that it is stalled."""
     def unconfirmed(self) -> list[int]:
         """Return the members that are switched off, or whose pose no measurements have confirmed since then."""
+    def link_support(self) -> list[tuple[float, float, float, bool]]:
+        """Return for each member the fields of ``LinkSupport``."""
     def fault_evidence(self) -> list[float]:
         """Return for each member the log likelihood ratio with which this run has blamed it, or 0."""
     def aside_since(self) -> list[float]:
@@ -819,9 +823,10 @@ class Tracker:
         and the log2 of the largest factor on their odometry noise. The returned run has no paths or labels.
         """
     def trace(self, component: Component, now: float) -> list[tuple[float, int, int, int, float, float, int]]:
-        """Repeat a run, and return a row for each scalar measurement.
+        """Repeat a run, and return a row for each scalar measurement, fix and map match.
 
         A row holds its time, its source, its two members, its innovation and predicted σ, and the index of its use.
+        The source is -1 for a fix, and -2 for a map match.
         """
     def forget(self) -> None:
         """Free the memory that speeds up further runs."""

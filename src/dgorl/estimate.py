@@ -79,6 +79,7 @@ class ReasonCode(StrEnum):
     SWITCHED_OFF = "switched_off"
     FIX_UNCONFIRMED = "fix_unconfirmed"
     FIX_DISPUTED = "fix_disputed"
+    POSE_DISPUTED = "pose_disputed"
 
 
 class TeamFrameStatus(StrEnum):
@@ -93,6 +94,32 @@ class TeamFrameStatus(StrEnum):
     FIX_DISPUTED = "fix_disputed"
     OWN_ODOMETRY_LATE = "own_odometry_late"
     INTERNAL_ERROR = "internal_error"
+    POSE_DISPUTED = "pose_disputed"
+
+
+class WorldStatus(StrEnum):
+    """Whether a robot may drive on its world pose, or why not. With ``USABLE``, only its σ remains to be judged."""
+
+    USABLE = "usable"
+    NO_POSE = "no_pose"
+    NO_HEADING = "no_heading"
+    UNCONFIRMED = "unconfirmed"
+    INCONSISTENT = "inconsistent"
+    FIX_DISPUTED = "fix_disputed"
+    POSE_DISPUTED = "pose_disputed"
+    MAP_DISPUTED = "map_disputed"
+    CARRIED = "carried"
+    MOVED = "moved"
+
+
+class Witness(StrEnum):
+    """What can support or contradict a world pose."""
+
+    FIXES = "fixes"
+    OPERATOR = "operator"
+    ANCHORS = "anchors"
+    PEERS = "peers"
+    WALLS = "walls"
 
 
 class LinkState(StrEnum):
@@ -410,8 +437,27 @@ class TeamPose:
     __eq__ = same
 
 
+@dataclass(frozen=True)
+class WorldVerdict:
+    """Whether a robot may drive on its world pose, and the evidence for that.
+
+    ``pose`` is the best estimate even while ``team_pose`` is withheld, or None. ``jumps`` is as in TeamPose.
+    ``support`` has the time in seconds at which each witness last agreed with the pose, and ``objections`` lists the
+    witnesses that contradict it, the gravest first. Unless the status is ``usable``, ``reason`` explains it in words,
+    and ``resolve_by`` is advice to the operator.
+    """
+
+    status: WorldStatus
+    pose: TeamPose | None
+    jumps: int
+    support: Mapping[Witness, float]
+    objections: tuple[Witness, ...] = ()
+    reason: str = ""
+    resolve_by: str = ""
+
+
 @restorable
-@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position")
+@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position", "world_verdict")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -443,12 +489,14 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     stalled: bool = False
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     faults: tuple[SensorFault, ...] = ()
-    """The whole team's radios that have fallen silent within reach, and the fixes that the team contradicts."""
+    """The whole team's radios that have fallen silent within reach, and the poses that it disputes."""
     world_position: PeerEstimate | None = None
     """This robot's position among surveyed beacons, without a heading. A parked robot has it before any ``team_pose``.
 
     It is None in predictions.
     """
+    world_verdict: WorldVerdict | None = None
+    """The verdict on this robot's world pose. It is None without a world frame, in predictions and after smoothing."""
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -499,7 +547,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers", "faults")
-        own = ("team_pose", "team_frame_status", "stalled", "world_position")
+        own = ("team_pose", "team_frame_status", "stalled", "world_position", "world_verdict")
         return {name: _plain(getattr(self, name)) for name in (*told, *own)}
 
 

@@ -35,6 +35,7 @@ from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_position import prepare_world_position
+from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.saved.restoring import plan_restoration
 from dgorl.estimator.saved.saving import save_state
@@ -282,12 +283,27 @@ class Team:
     def _view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         if robot == WORLD:
             return view_from_world(self._among(state.members), state, now)
-        estimate = RobotView(self._among(state.members), state, robot, now).estimate()
+        view = RobotView(self._among(state.members), state, robot, now)
+        estimate = view.estimate()
         if (own := current_segment(self.history.view, robot, now)) is None or is_missing(own, now):
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         if locate := prepare_world_position(self._among(state.members), state, estimate):
             estimate = defer(estimate, world_position=locate)
-        found = self.frame.locate(self.history.view, state, estimate)
+        located = self._locate(state, estimate, view.testimony)
+        if not self.frame.is_world(self.history.view, now):
+            return located
+        world = estimate.peers.get(WORLD)
+        jumps = self.frame.count_jumps(self.history.view, state, estimate)
+        testimony = view.testimony
+        return defer(
+            changed(located), world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps)
+        )
+
+    def _locate(self, state: TeamNow, estimate: Estimate, testimony: Testimony) -> Estimate:
+        """Return an estimate with its robot's pose in the team frame, or with the reason why it has none."""
+        robot = estimate.robot
+        now = estimate.stamp
+        found = self.frame.locate(self.history.view, state, estimate, testimony)
         if found in (TeamFrameStatus.NO_REFERENCE, TeamFrameStatus.NOT_LOCATED):
             needed = {
                 robot,

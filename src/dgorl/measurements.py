@@ -332,7 +332,8 @@ class Fix:
 
     A fix up to 10 s before the robot's odometry begins is its initial pose.
 
-    A pose that is set ``by_operator`` needs a heading. It is never disputed, and replaces the team's world frame.
+    A pose that is set ``by_operator`` needs a heading. It is fused if it agrees with the estimate, and otherwise
+    replaces it. If a healthy source contradicts it, the robot must stand until that dispute is settled.
     """
 
     robot: str

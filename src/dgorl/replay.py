@@ -22,6 +22,7 @@ from dgorl.estimator.events import Event, NewEvents
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.slow_odometry import SlowSteps, Timestamps
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.output.world_verdict import VerdictChanges
 from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team
@@ -137,6 +138,7 @@ class Replay:
 
     def __iter__(self) -> Iterator[Tick]:
         new_events = NewEvents()
+        verdicts = VerdictChanges()
         for step in self._steps:
             now = step.now
             events: tuple[Event, ...] = ()
@@ -171,6 +173,7 @@ class Replay:
                     began = time.process_time()
                     estimates[ego] = team.view(ego, state, now).of_team(() if ego == WORLD else self.robots)
                     cpu_s[ego] = shared_s + time.process_time() - began
+            events += tuple(verdicts.among(estimates.values()))
             if step.now in self._span:
                 yield Tick(now, estimates, cpu_s, exchanges, events)
 

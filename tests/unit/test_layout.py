@@ -28,8 +28,8 @@ LAYERS.insert(0, "")
 
 ESTIMATOR = """
     times sensors store events recovery standstill optimization graph formation calibration expansion tracking
-    life_cycle world_frame admission fixes silence follower checkpoint trace removal evidence jumps calibrating
-    following parting search neighborhood saved pipeline checkpoint_cache arrivals output maneuvers updates
+    life_cycle walls world_frame admission fixes silence follower checkpoint trace removal jumps evidence calibrating
+    following parting survey search neighborhood saved pipeline checkpoint_cache arrivals output maneuvers updates
 """.split()  # noqa: SIM905
 """The same order among the packages and modules of the estimator."""
 

@@ -50,6 +50,13 @@ class FixCorrection {
     source_.has_agreed |= !source_.is_wrong();
   }
 
+  LinkInnovation innovation_as(LinkUse use) const {
+    const auto axes = expect(mixture_, mixture_.best(), z_, source_, Matrix3::Identity());
+    double variance = z_.fix.covariance.topLeftCorner<2, 2>().trace();
+    for (const int axis : {0, 1}) variance += mixture_.best().gaussian.variance(axes[axis].row);
+    return {std::hypot(axes[0].residual, axes[1].residual), variance, use};
+  }
+
   void update() const {
     std::vector<double> gain(mixture_.best().gaussian.size());
     const double freedom = statistics_.freedom;
@@ -120,7 +127,7 @@ class FixCorrection {
 
 }  // namespace
 
-void correct(Mixture& mixture, const FixObservation& z, bool is_used) {
+LinkInnovation correct(Mixture& mixture, const FixObservation& z, bool is_used) {
   TrackedMember& member = mixture.members[z.fix.member];
   FixSource once;
   FixSource& source = z.key ? once : member.fix_sources[z.fix.has_heading];
@@ -130,12 +137,15 @@ void correct(Mixture& mixture, const FixObservation& z, bool is_used) {
     age_source(mixture, z.fix, source);
   }
   correction.judge_source();
+  const LinkUse use = !is_used ? LinkUse::kUnused : source.is_wrong() ? LinkUse::kOutlier : LinkUse::kClear;
+  const LinkInnovation innovation = correction.innovation_as(use);
   if (is_used && !source.is_wrong()) {
     correction.update();
     if (!z.fix.has_heading) review_error(mixture, z.fix, source);
   } else if (z.key) {
     for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(*z.key);
   }
+  return innovation;
 }
 
 // A turn of one radian changes the view of a map about as much as one meter of travel.

@@ -86,16 +86,19 @@ void extend_recent_path(Mixture& mixture, int member, const OdometryStep& step, 
   matching.travel += motion.head<2>().norm();
 }
 
-void keep_in_free_space(Mixture& mixture, int member) {
+std::optional<LinkInnovation> keep_in_free_space(Mixture& mixture, int member) {
   const Site* site = find_site(mixture);
-  if (site == nullptr || !mixture.has_world || mixture.is_coasting) return;
+  if (site == nullptr || !mixture.has_world || mixture.is_coasting) return {};
   const ObstacleStatistics& statistics = site->statistics;
   MapMatching& matching = mixture.members[member].odometry_record.matching;
-  if (matching.travel < statistics.matching_travel_m) return;
+  if (matching.travel < statistics.matching_travel_m) return {};
   matching.travel = 0.0;
   const std::vector<Vector2> points = matching.path.points();
   const double map_failure = estimate_map_failure(mixture, statistics);
   const double best = mixture.best().weight;
+  const Vector3 before = mixture.graph_pose(mixture.best(), member);
+  const double variance =
+      path_covariance(mixture, mixture.best(), member, statistics).topLeftCorner<2, 2>().trace();
   double total = 0.0;
   double failed = 0.0;
   for (Hypothesis& h : mixture.hypotheses) {
@@ -112,6 +115,8 @@ void keep_in_free_space(Mixture& mixture, int member) {
   matching.count = kept * matching.count + 1.0;
   matching.failures = kept * matching.failures + failed / total;
   mixture.reduce();
+  const double shift = (mixture.graph_pose(mixture.best(), member) - before).head<2>().norm();
+  return LinkInnovation{shift, variance, failed > 0.5 * total ? LinkUse::kOutlier : LinkUse::kClear};
 }
 
 }  // namespace dgorl

@@ -70,7 +70,7 @@ void add_offset_tail(const Mixture& mixture, const Hypothesis& h, int parameter,
 std::vector<Pose> mean_poses(const Mixture& mixture) {
   const std::vector<double> shares = mixture.shares();
   std::vector<Pose> out;
-  for (int k = 0; k < mixture.size(); ++k) {
+  for (int k = 0; k < mixture.poses(); ++k) {
     const double heading = mixture.best().gaussian[heading_state(k)];
     Vector3 mean(0.0, 0.0, heading);
     for (std::size_t j = 0; j < shares.size(); ++j) {

@@ -9,7 +9,7 @@
 
 namespace dgorl {
 
-// Returns the mean pose of each member in the mixture's frame.
+// Returns the mean pose of each member in the mixture's frame, followed by that of the world if it is known.
 std::vector<Pose> mean_poses(const Mixture& mixture);
 
 // Returns each hypothesis's poses at the time `now` [s] in the mixture's frame, predicted where odometry is

@@ -17,6 +17,8 @@ struct Votes {
   bool is_fresh = false;
 };
 
+bool is_clear(const LinkBelief& belief) { return !belief.is_blocked && belief.test.fault_in_open < 0.0; }
+
 Votes count_votes(const Mixture& mixture, int member, double since) {
   Votes out;
   for (std::size_t k = 0; k < mixture.links.size(); ++k) {
@@ -24,9 +26,8 @@ Votes count_votes(const Mixture& mixture, int member, double since) {
     const LinkBelief& belief = mixture.best().links[k];
     if ((link.key[1] != member && link.key[2] != member) || link.stamp < since - kMeasuredWithin) continue;
     const std::int64_t peer = link.key[1] == member ? link.key[2] : link.key[1];
-    const bool is_clear = !belief.is_blocked && belief.test.fault_in_open < 0.0;
-    (is_clear ? out.clear : out.blocked).insert(peer);
-    out.is_fresh |= is_clear && link.stamp > since;
+    (is_clear(belief) ? out.clear : out.blocked).insert(peer);
+    out.is_fresh |= is_clear(belief) && link.stamp > since;
     if (belief.test.fault_behind_obstacle > 0.0) out.faulty.insert(peer);
   }
   return out;
@@ -52,6 +53,21 @@ void switch_off(Mixture& mixture, int member) {
   if (mixture.state_of(bias) == kNoState) return;
   for (Hypothesis& h : mixture.hypotheses)
     h.gaussian.fade(mixture.state_of(bias), 0.0, h.prior_of(mixture.model->parameters[bias]).variance);
+}
+
+LinkSupport find_link_support(const Mixture& mixture, int member, double now) {
+  LinkSupport out;
+  for (std::size_t k = 0; k < mixture.links.size(); ++k) {
+    const TrackedLink& link = mixture.links[k];
+    if (link.key[1] != member && link.key[2] != member) continue;
+    out.measured_at = std::max(out.measured_at, link.stamp);
+    const TrackedMember& peer = mixture.members[link.key[1] == member ? link.key[2] : link.key[1]];
+    double& fitted_at = peer.is_surveyed ? out.anchor_at : out.peer_at;
+    if (is_clear(mixture.best().links[k])) fitted_at = std::max(fitted_at, link.stamp);
+  }
+  const Votes votes = count_votes(mixture, member, now);
+  out.is_agreed = !votes.clear.empty() && is_agreed(mixture, votes, now);
+  return out;
 }
 
 void note_source(Mixture& mixture, int member, bool has_heading) {

@@ -12,6 +12,16 @@ void switch_off(Mixture& mixture, int member);
 // Counts the measurements after a time [s] toward the confirmation of the members that have restarted.
 void confirm_restarted(Mixture& mixture, double since);
 
+// What the links of a member say about its position. Times are in seconds.
+struct LinkSupport {
+  double measured_at = -INFINITY;  // when it last had any measurement
+  // When a link to a surveyed beacon, and one to any other member, last fitted without an excess.
+  double anchor_at = -INFINITY, peer_at = -INFINITY;
+  bool is_agreed = false;  // whether its recent links would confirm a restart
+};
+
+LinkSupport find_link_support(const Mixture& mixture, int member, double now);
+
 // Notes that the world frame rests on a source of a member's fixes.
 void note_source(Mixture& mixture, int member, bool has_heading);
 

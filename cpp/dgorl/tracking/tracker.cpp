@@ -208,17 +208,37 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   mixture.reduce();
 }
 
-bool has_diverged(const Mixture& mixture) {
-  return std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), [&](const Hypothesis& h) {
-    double sum = h.weight, largest = 0.0;
-    for (int k = 0; k < h.gaussian.size(); ++k) sum += h.gaussian[k] + h.gaussian.covariance(k, k);
-    for (const int state : mixture.parameter_states)
-      largest = std::max(largest, std::abs(h.gaussian.value(state)));
-    return !std::isfinite(sum) || largest > kLargestParameter;
-  });
+bool has_diverged(const Mixture& mixture, const Hypothesis& h) {
+  double sum = h.weight, largest = 0.0;
+  for (int k = 0; k < h.gaussian.size(); ++k) sum += h.gaussian[k] + h.gaussian.covariance(k, k);
+  for (const int state : mixture.parameter_states)
+    largest = std::max(largest, std::abs(h.gaussian.value(state)));
+  return !std::isfinite(sum) || largest > kLargestParameter;
 }
 
-// Counts a jump for each pair whose relative pose differs too much between two sets of poses.
+// An unlikely hypothesis that fails numerically must not cost the others their track.
+void drop_diverged(Mixture& mixture) {
+  if (has_diverged(mixture, mixture.best()))
+    throw Undetermined("the measurements exceed the tracker's precision");
+  std::vector<Hypothesis>& all = mixture.hypotheses;
+  const auto is_lost = [&](const Hypothesis& h) { return has_diverged(mixture, h); };
+  all.erase(std::remove_if(all.begin() + 1, all.end(), is_lost), all.end());
+}
+
+// Returns the mean poses of the members, in the world frame if that is known.
+std::vector<Pose> locate_members(const Mixture& mixture) {
+  std::vector<Pose> poses = mean_poses(mixture);
+  if (!mixture.has_world) return poses;
+  const Pose world = poses.back();
+  poses.pop_back();
+  for (Pose& pose : poses) {
+    const Vector2 position = mixture.anchor + world.unrotate(pose.position() - world.position());
+    pose = Pose(position.x(), position.y(), pose.theta - world.theta);
+  }
+  return poses;
+}
+
+// Counts a jump for each relative pose and each world pose that differs too much between two sets of poses.
 void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vector<Pose>& found) {
   const TrackerModel& model = *track.mixture.model;
   const auto has_jumped = [&](int a, int b) {
@@ -233,18 +253,10 @@ void count_jumps(Track& track, const std::vector<Pose>& expected, const std::vec
   for (int a = 0; a < track.mixture.size(); ++a)
     for (int b = a + 1; b < track.mixture.size(); ++b)
       track.jumps(a, b) += has_jumped(a, b) || has_jumped(b, a);
-}
-
-// Corrects a track with a fix, and counts a jump for each member that it moves too far in the world.
-void correct_with_fix(Track& track, const FixObservation& z) {
-  Mixture& mixture = track.mixture;
-  std::vector<Vector3> before;
-  for (int k = 0; k < mixture.size(); ++k) before.push_back(mixture.graph_pose(mixture.best(), k));
-  correct(mixture, z, !track.aside[z.fix.member].holds_at(z.fix.stamp));
-  for (int k = 0; k < mixture.size(); ++k) {
-    const Vector3 change = mixture.graph_pose(mixture.best(), k) - before[k];
-    track.jumps(k, k) += change.head<2>().norm() > mixture.model->jump_distance ||
-                         std::abs(wrap(change.z())) > mixture.model->jump_angle;
+  for (int k = 0; k < track.mixture.size() && track.mixture.has_world; ++k) {
+    if (track.mixture.members[k].is_beacon) continue;
+    track.jumps(k, k) += (found[k].position() - expected[k].position()).norm() > model.jump_distance ||
+                         std::abs(wrap(found[k].theta - expected[k].theta)) > model.jump_angle;
   }
 }
 
@@ -316,6 +328,12 @@ TracedMeasurement trace_of(const Observation& z, const LinkInnovation& found, do
           found.use};
 }
 
+void trace_world_pose(Track& track, int source, int member, double stamp, const LinkInnovation& found) {
+  if (!track.trace) return;
+  const int world = track.mixture.size();
+  track.trace->push_back({stamp, source, member, world, found.value, std::sqrt(found.variance), found.use});
+}
+
 // Advances a track to the time `to` [s], which is at most the next keyframe. Returns as `update_suspects`
 // does. If `scores` is given, it receives those of the scalar measurements.
 bool advance(Track& track, const Component& component, const Reader& reader, double to,
@@ -327,13 +345,16 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
   };
   move_pivots(mixture, choose_pivots(mixture, component));
   begin_keyframe(track, component, keyframe, to);
-  std::vector<Pose> expected = mean_poses(mixture);
+  std::vector<Pose> expected = locate_members(mixture);
   for (Tag& tag : track.tags) tag.branch();
   while (track.stamp < to) {
     const double from = std::exchange(track.stamp, step_end(track.stamp, to));
     mixture.begin_step(find_scale_state(mixture, component));
     const std::vector<int> arrived = move_members(mixture, component, track.stamp, expected);
-    for (const FixObservation& z : reader.fixes(mixture, from, track.stamp)) correct_with_fix(track, z);
+    for (const FixObservation& z : reader.fixes(mixture, from, track.stamp)) {
+      const LinkInnovation found = correct(mixture, z, !track.aside[z.fix.member].holds_at(z.fix.stamp));
+      trace_world_pose(track, TracedMeasurement::kFix, z.fix.member, z.fix.stamp, found);
+    }
     for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
       correct(mixture, z, is_used(z.link.a, z.link.b, z.link.stamp_b));
     for (const Observation& z : reader.observations(mixture, from, track.stamp)) {
@@ -348,14 +369,17 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       scores->push_back(
           {z.a.member, z.b.member, log_total_weight(mixture) - before, verdict.is_clear, std::log2(factor)});
     }
-    for (const int k : arrived)
-      if (!track.aside[k].holds_at(track.stamp)) keep_in_free_space(mixture, k);
+    for (const int k : arrived) {
+      if (track.aside[k].holds_at(track.stamp)) continue;
+      if (const std::optional<LinkInnovation> found = keep_in_free_space(mixture, k))
+        trace_world_pose(track, TracedMeasurement::kMapMatch, k, track.stamp, *found);
+    }
     mixture.end_step();
     if (!mixture.is_coasting) follow_tags(track, component, reader, from);
     extend_paths(mixture, arrived);
   }
-  if (has_diverged(mixture)) throw Undetermined("the measurements exceed the tracker's precision");
-  count_jumps(track, expected, mean_poses(mixture));
+  drop_diverged(mixture);
+  count_jumps(track, expected, locate_members(mixture));
   reset_pivots(mixture);
   for (Tag& tag : track.tags) tag.conclude(to);
   confirm_restarted(mixture, time_of(keyframe));
@@ -472,7 +496,7 @@ std::shared_ptr<const Track> Tracker::run(const Component& component, double now
     const bool is_unchanged = advance(*track, component, reader, to);
     if (discarded && discarded->stamp == to) {
       track->jumps = discarded->jumps;
-      count_jumps(*track, mean_poses(discarded->mixture), mean_poses(track->mixture));
+      count_jumps(*track, locate_members(discarded->mixture), locate_members(track->mixture));
       discarded.reset();
     }
     if (!is_unchanged) {

@@ -15,6 +15,8 @@ struct Aside {
 
 // The innovation of one scalar measurement between the members `a` and `b`, in the unit of its source.
 struct TracedMeasurement {
+  // These sources measure `a` against the world. Their innovation is a distance [m].
+  static constexpr int kFix = -1, kMapMatch = -2;
   double stamp;
   int source, a, b;
   double innovation, sigma;
@@ -113,7 +115,7 @@ class Tracker {
   // Returns the track at the time `now` [s] without its paths and labels, and the score of each measurement.
   // No member is set aside, so that the scores of different data can be compared.
   std::pair<Track, std::vector<Score>> score(const Component& component, double now) const;
-  // Repeats a run, and returns the innovations of its scalar measurements.
+  // Repeats a run, and returns the innovations of its scalar measurements, its fixes and its map matches.
   std::vector<TracedMeasurement> trace(const Component& component, double now) const;
   // Frees the cache, and packs the start until the next run. Old checkpoints take most of an agent's memory.
   void forget();

@@ -84,6 +84,7 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
         stalled=stalled,
         silent_radios=state["silent_radios"],
         wrong_fixes=state["wrong_fixes"],
+        stopped=state["stopped"],
     )
 
 

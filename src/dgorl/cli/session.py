@@ -33,7 +33,7 @@ from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
-from dgorl.evaluation.obstacles import describe_misplaced_map
+from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import (
     REPORT,
@@ -118,7 +118,7 @@ def run_session(session: Session, *, as_json: bool) -> None:
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
     print_summary(summary, console)
-    for entry in (*summary.get("no_world_pose", ()), *summary.get("misplaced_map", ())):
+    for entry in summary.get("no_world_pose", ()):
         print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
     _print_diagnosis(summary, session, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
@@ -330,8 +330,7 @@ def _explain_poor_results(session: Session, log: Log, records: Records, configur
     fixes = [m for m in log.measurements if isinstance(m, Fix)]
     if missing := describe_missing_world(records, configuration.status, fixes):
         entries["no_world_pose"] = missing
-    site_map = site_map_of(configuration)
-    if site_map is not None and (misplaced := describe_misplaced_map(records, site_map)):
+    if misplaced := describe_misplaced_map(records.outages):
         entries["misplaced_map"] = misplaced
     return entries
 

@@ -16,6 +16,8 @@ from rich.text import Text
 
 from dgorl.cli.table import LOCATED
 from dgorl.cli.terminal import plain_text
+from dgorl.estimate import WorldStatus
+from dgorl.estimator.output.reasons import explain_stop
 from dgorl.live.telemetry.report import LATE_S, describe_lateness
 from dgorl.live.telemetry.site_maps import NO_MAP, SHARE_ONE_MAP, describe_different_maps
 from dgorl.sensing.faults import SILENT, SILENT_ADVICE, wrong_fixes
@@ -95,6 +97,8 @@ def remarks(state: Mapping[str, Any], ego: str | None = None) -> list[str]:
     lines = [f"{name}: its radio {SILENT}; {SILENT_ADVICE}" for name in state.get("silent_radios", ())]
     faults = (wrong_fixes(name, since) for name, since in state.get("wrong_fixes", {}).items())
     lines += [f"{fault.what}; {fault.advice}" for fault in faults]
+    stops = (explain_stop(WorldStatus(status), name) for name, status in state.get("stopped", {}).items())
+    lines += [f"{what}; {advice}" for what, advice in stops]
     if different := describe_different_maps(state.get("site_maps", {}), state.get("site_map", NO_MAP)):
         lines.append(f"{different}; {SHARE_ONE_MAP}")
     if is_stale := state.get("stale_team_file"):

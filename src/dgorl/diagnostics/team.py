@@ -12,6 +12,7 @@ from dgorl.configuration import supplied_settings
 from dgorl.diagnostics.beacons import coincident_beacons
 from dgorl.diagnostics.findings import Finding, note, ok, problem, warning
 from dgorl.estimate import ReasonCode, Status
+from dgorl.estimator.output.reasons import explain_stop
 from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
@@ -127,6 +128,8 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     for name in heard.watch.silent_radios(heard.now):
         yield warning(RADIO, f"{name}: its radio {SILENT}", SILENT_ADVICE)
     yield from (warning(FIX, fault.what, fault.advice) for fault in heard.watch.wrong_fixes(heard.now))
+    for name, status in heard.watch.stopped(heard.now).items():
+        yield warning("world pose", *explain_stop(status, name))
     yield from _upgrades(heard)
     yield from coincident_beacons(team.configuration)
     yield from (warning("config", what, "") for what in describe_unknown_names(team.configuration, team.robots))

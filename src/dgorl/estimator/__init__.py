@@ -4,9 +4,11 @@
 - ``following``: the pipeline's tracking steps.
 - ``evidence``: the pipeline's tests, which only report what they find.
 - ``life_cycle``: the state of each robot and of its fixes, with one table of transitions each, and one of losses.
+- ``walls``: the fit of a robot's path to the site map, and what it has shown.
 - ``removal``: removes robots from a checkpoint, and whatever their evidence has made worthless.
 - ``world_frame``: the record of the world frame, and the table by which world poses are given up.
 - ``parting``: divides a component whose groups have lost contact, and keeps their coarse poses in a coasting track.
+- ``survey``: returns the world frame of surveyed beacons to a team that has lost it.
 - ``search``: the pipeline's search step, whose merges start new tracks.
 - ``admission``: the one way into a track, which widens and judges proposed poses.
 - ``fixes``: proposes the world poses that fixes give.
@@ -26,5 +28,5 @@
 - ``calibration``: the effect of each parameter on a graph, which calibrating.py uses at a checkpoint.
 - ``silence``: radios that have fallen silent.
 - ``maneuvers``: active localization: how the team should move.
-- ``output``: relative poses, statuses, reasons and prediction.
+- ``output``: relative poses, statuses, the verdict on a world pose, reasons and prediction.
 """

@@ -33,6 +33,8 @@ class EventKind(Enum):
     """The fixes of a robot have another state in theirs."""
     WORLD = auto()
     """World poses have been given up."""
+    VERDICT = auto()
+    """The verdict on a robot's world pose has changed. An update finds that, and not a checkpoint."""
 
 
 @dataclass(frozen=True)

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from math import floor, inf, nextafter
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Origin, Proposal, admit, find_driven
+from dgorl.estimator.admission.admit import Origin, Proposal, admit, find_driven, refusing_undetermined
 from dgorl.estimator.events import Event, collect_events, report_again
 from dgorl.estimator.fixes.outcome import FixOutcome, apply_fixes
 from dgorl.estimator.graph.component import Component, Link, Step, find_links
@@ -121,7 +120,7 @@ class Follower:
         tracks = list(self.tracks)
         for component in _select_new(components, self.tracks):
             parts = [track for track in self.tracks if not component.sequences.keys().isdisjoint(track.members)]
-            with suppress(Undetermined):  # The search then finds these robots.
+            with refusing_undetermined(Origin.LINKS, component.segments, stamp):  # The search then finds these robots.
                 if all(key.beacon for track in parts for key in track.component.segments):
                     # The tracker judges even the first ranges, so the graph gets none.
                     found = optimize_and_marginalize(view, component, inf, after, -inf).component
@@ -171,7 +170,7 @@ def merge_linked(
     wanted = None if among is None else set(among)
     for component in _select_new(components, tracks):
         if wanted is None or not wanted.isdisjoint(component.segments):
-            with suppress(Undetermined):  # The parts then stay apart.
+            with refusing_undetermined(Origin.LINKS, component.segments, now):
                 judged = leave_out_blocked(view, component, component.start, now)
                 found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
                 before = [track for track in tracks if not _is_reshaped(track, component.links)]

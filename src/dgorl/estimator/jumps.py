@@ -78,6 +78,11 @@ def count_jumps(
     return result
 
 
+def count_world_jumps(counts: Mapping[Pair, int], robot: str) -> int:
+    """Return the counter of a robot's world pose."""
+    return counts.get((min(robot, WORLD), max(robot, WORLD)), 0)
+
+
 def _first_count(counts: Mapping[Pair, int], pair: Pair) -> int:
     """Return the counter of a new pair. That of a world pose continues those which its robot's team pose had before."""
     if WORLD not in pair:

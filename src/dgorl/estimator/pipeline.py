@@ -21,6 +21,7 @@ from dgorl.estimator.evidence.tracked import (
     report_faults,
     report_members,
 )
+from dgorl.estimator.evidence.walls import check_walls, side_with_source
 from dgorl.estimator.following import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
@@ -31,6 +32,7 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.search import search_and_merge
 from dgorl.estimator.silence.radios import watch_radios
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.survey import restore_survey
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.trace import extend_trace
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
@@ -68,7 +70,8 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     followed = follow_tracks(previous, step, failures)
     tracked = report_members(conclude_tracking(previous, followed, formation, step), given)
-    judged = report_faults(tracked, followed.onsets, followed.evidence_nats)
+    blamed = report_faults(tracked, followed.onsets, followed.evidence_nats)
+    judged = side_with_source(blamed, followed.onsets, step)
     coasted = continue_coasting(judged, followed.coasting, view)
     calibrated = calibrate(coasted, step.view, searches=False)
     step = Step.at(calibrated.applied_to(view), now)
@@ -78,8 +81,10 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         settled = settle_disputes(challenged, find_verdicts(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
-        merged = search_and_merge(report_members(parted, given), parted.applied_to(view), failures)
+        surveyed = restore_survey(report_members(parted, given), step)
+        merged = search_and_merge(report_members(surveyed, given), surveyed.applied_to(view), failures)
 
     counted = add_search_jumps(report_members(merged, given), followed.tracks, previous, view.given.status)
-    extend_trace(counted, followed.runs)
-    return continue_tags(counted, followed, step.view)
+    checked = check_walls(counted, step)
+    extend_trace(checked, followed.runs)
+    return continue_tags(checked, followed, step.view)

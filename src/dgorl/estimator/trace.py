@@ -15,10 +15,14 @@ from dgorl.sensing.kinds import KINDS
 
 LINK_USES = ("clear", "blocked", "outlier", "unused")
 """How the tracker has most likely used a measurement, in the order of the core's ``LinkUse``."""
+_OF_THE_WORLD = {-1: "fix", -2: "map_match"}
 
 
 class Innovation(NamedTuple):
-    """A measurement minus the best hypothesis's prediction, and the predicted σ, in the unit of its kind."""
+    """A measurement minus the best hypothesis's prediction, and the predicted σ, in the unit of its kind.
+
+    That of a fix is its distance from the prediction. That of a map match is how far it has moved the position.
+    """
 
     t: float
     robot: str
@@ -87,4 +91,5 @@ def extend_trace(checkpoint: Checkpoint, runs: Sequence[Run]) -> None:
 def _repeat(run: Run) -> Iterator[Innovation]:
     keys = run.track.members
     for stamp, source, a, b, innovation, sigma, use in run.track.core.trace(run.loaded, run.stamp):
-        yield Innovation(stamp, keys[a].robot, keys[b].robot, KINDS[source].name, innovation, sigma, LINK_USES[use])
+        kind = _OF_THE_WORLD.get(source) or KINDS[source].name
+        yield Innovation(stamp, keys[a].robot, keys[b].robot, kind, innovation, sigma, LINK_USES[use])

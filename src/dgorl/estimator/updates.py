@@ -18,6 +18,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence.disputes import find_verdicts, find_wrong_fixes
 from dgorl.estimator.evidence.searched import select_blamed
+from dgorl.estimator.evidence.walls import find_map_faults
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.fixes.outcome import find_ignored_poses
 from dgorl.estimator.follower import merge_linked
@@ -99,8 +100,8 @@ class Updates:
         return changed(
             self._team,
             verdicts=verdicts,
-            world_replaced_at=world.replaced_at,
-            faults=(*checkpoint.radios.faults, *wrong_fixes, *ignored_poses),
+            world=world,
+            faults=(*checkpoint.radios.faults, *wrong_fixes, *ignored_poses, *find_map_faults(world)),
             merged=tuple(states),
             hypothesis_sets=tuple(filter(attrgetter("hypotheses"), hypothesis_sets)),
             suspects=suspects,

@@ -1,6 +1,6 @@
 """Owns the world frame: what is recorded about it, and which world poses each piece of evidence costs.
 
-The tests in ``fixes`` and ``evidence.disputes`` only report evidence. New world poses come through ``admission``.
+The tests in ``fixes`` and ``evidence`` only report evidence. New world poses come through ``admission``.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from dgorl.estimator.life_cycle.sources import SourceEvidence, Sources
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import Verdicts
+from dgorl.estimator.walls.record import WallRecord
 from dgorl.measurements import Fix
 
 
@@ -60,6 +61,19 @@ SCOPES: Mapping[WorldEvidence, Scope] = {
 }
 
 
+class OperatorPose(NamedTuple):
+    """The last pose that an operator has set on a robot. Once it is applied, its timestamp is the time of that."""
+
+    fix: Fix
+    is_repeated: bool = False
+    """Whether the operator has insisted on it by setting it twice."""
+    is_disputed: bool = False
+    """Whether it is held back, because healthy witnesses support the estimate."""
+    travel_m: float = 0.0
+    """How far the robot has driven during that dispute."""
+    has_turned: bool = False
+
+
 @dataclass(frozen=True)
 class WorldFrame:
     """The record of the world frame. Times are in seconds."""
@@ -70,6 +84,11 @@ class WorldFrame:
     """When any world pose was last given up or replaced."""
     ignored_poses: Mapping[str, float] = field(default_factory=dict)
     """The timestamp of each robot's last pose from an operator, if that has had no effect."""
+    operator_poses: Mapping[SegmentKey, OperatorPose] = field(default_factory=dict)
+    walls: Mapping[SegmentKey, WallRecord] = field(default_factory=dict)
+    """What the site map has shown about each robot."""
+    off_map: frozenset[SegmentKey] = frozenset()
+    """The robots whose poses the walls refute, although fixes or anchors support them."""
     fused_poses: tuple[tuple[SegmentKey, Fix], ...] = ()
     """The poses from an operator that have agreed with the estimate since the previous checkpoint."""
     relocated: frozenset[SegmentKey] = frozenset()
@@ -79,7 +98,12 @@ class WorldFrame:
 
     def begin_interval(self) -> WorldFrame:
         """Return the record of a checkpoint without the events that led up to it."""
-        return WorldFrame(self.sources, self.replaced_at, self.ignored_poses)
+        return replace(self, fused_poses=(), relocated=frozenset(), moved_by=())
+
+    @property
+    def disputed(self) -> set[SegmentKey]:
+        """The robots whose world poses an operator or the walls dispute."""
+        return {key for key, pose in self.operator_poses.items() if pose.is_disputed} | self.off_map
 
     def conclude(self, now: float) -> WorldFrame:
         """Return the record of a checkpoint or an update, in which the relocations have outdated the earlier world."""

@@ -6,8 +6,6 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-import numpy as np
-
 from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.evaluation.records import Records
 from dgorl.measurements import WORLD
@@ -15,8 +13,6 @@ from dgorl.occupancy.grid import OccupancyMap
 from dgorl.se2 import Array, transform
 
 Pair = tuple[str, str]
-LEAST_FREE_SHARE = 0.75
-"""With the right map, at least this share of the world poses lies in free cells, despite their errors."""
 
 
 def find_mapped_links(records: Records, site_map: OccupancyMap) -> Iterator[set[Pair]]:
@@ -40,15 +36,6 @@ def _find_world_positions(records: Records, stamp: float) -> dict[str, Array]:
         if peer not in positions and record.located[row]:
             positions[peer] = transform(own.pose, record.pose[row, :2])
     return positions
-
-
-def describe_misplaced_map(records: Records, site_map: OccupancyMap) -> list[dict[str, str]]:
-    """Return the summary's entries ``what`` and ``advice`` if the robots often drive outside the map's free space."""
-    poses = [each.pose for own in records.team_poses.values() for each in own.values() if each.frame == WORLD]
-    if not poses or (share := site_map.are_free(np.array(poses)[:, :2]).mean()) >= LEAST_FREE_SHARE:
-        return []
-    what = f"{100 * (1 - share):.0f} % of the world poses lie outside the free space of the site map"
-    return [{"what": what, "advice": "check its `origin`, `resolution` and `negate`, and that the poses use its frame"}]
 
 
 def describe_excess(calibration: Iterable[Mapping[str, Any]]) -> Iterator[str]:

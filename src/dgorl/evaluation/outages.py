@@ -1,13 +1,24 @@
-"""Lists the times in which the estimates of a replay have reported silent radios or wrong fixes."""
+"""Lists the times in which the estimates of a replay have reported silent radios, wrong fixes or a wrong map."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from dgorl.io.dates import date_suffix
 from dgorl.replay import Tick
-from dgorl.sensing.faults import DEGRADED, FIX, MISLEADING, MOVED_WORLD, OPERATOR_POSE, OVERRULED, SensorFault
+from dgorl.sensing.faults import (
+    DEGRADED,
+    DISPUTED,
+    FIX,
+    MISLEADING,
+    MOVED_WORLD,
+    OPERATOR_POSE,
+    OVERRULED,
+    SITE_MAP,
+    SensorFault,
+)
 
 Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
@@ -21,7 +32,7 @@ def outages_in(tick: Tick) -> Outages:
 def describe_outages(outages: Outages) -> list[dict[str, Any]]:
     """Return the entries of the summary's ``faults``."""
     entries = []
-    for fault, until in _join_overlaps(outages).items():
+    for fault, until in _join_overlaps(_join_map_faults(outages)).items():
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
         when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
         if fault.symptom == MOVED_WORLD:
@@ -32,6 +43,10 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the fixes of {fault.robot} contradicted a pose that an operator had set {span}, and were not used"
         elif fault.symptom == MISLEADING:
             what = f"the last fix of {fault.robot} {MISLEADING}, {when}"
+        elif fault.symptom == DISPUTED:
+            what = f"the pose that an operator had set for {fault.robot} was disputed {span}"
+        elif fault.sensor == SITE_MAP:
+            what = f"for {fault.robot} {span}, the site map {fault.symptom}"
         elif fault.sensor == OPERATOR_POSE:
             what = (
                 f"the pose that an operator had set for {fault.robot} {when} had not taken effect by t = {until:.1f} s"
@@ -42,6 +57,22 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
         entries.append({**vars(fault), "until": until, "what": what})
     return entries
+
+
+def _join_map_faults(outages: Outages) -> Outages:
+    """Keep one fault of the site map for each robot and kind. It has the first time, and the figures of the last."""
+    joined = {fault: until for fault, until in outages.items() if fault.sensor != SITE_MAP}
+    latest: dict[tuple[str, str, str], tuple[SensorFault, float]] = {}
+    for fault in sorted(outages.keys() - joined.keys(), key=lambda fault: (outages[fault], fault.robot, fault.symptom)):
+        since = latest[fault.kind][0].since if fault.kind in latest else fault.since
+        latest[fault.kind] = replace(fault, since=since), outages[fault]
+    return joined | dict(latest.values())
+
+
+def describe_misplaced_map(outages: Outages) -> list[dict[str, str]]:
+    """Return the summary's ``misplaced_map``, which repeats those of its ``faults`` that concern the site map."""
+    entries = (each for each in describe_outages(outages) if each["sensor"] == SITE_MAP)
+    return [{"what": each["what"], "advice": each["advice"]} for each in entries]
 
 
 def _join_overlaps(outages: Outages) -> Outages:

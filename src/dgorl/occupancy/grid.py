@@ -127,14 +127,17 @@ class OccupancyMap:
         """Return the column and the row (..., 2) of world positions, in cells from the grid's corner."""
         return se2.transform(se2.inverse(np.array(self.origin)), positions) / self.resolution
 
+    def contains(self, positions: se2.Array) -> NDArray[np.bool_]:
+        """Return which world positions (N, 2) lie on the grid."""
+        at = self.to_grid(positions)
+        return np.asarray(((at >= 0) & (at < self.shape[::-1])).all(axis=1))
+
     def are_free(self, positions: se2.Array) -> NDArray[np.bool_]:
         """Return which world positions (N, 2) lie in a free cell of the grid."""
-        cells = self.cells()
-        at = self.to_grid(positions)
-        is_inside = ((at >= 0) & (at < cells.shape[::-1])).all(axis=1)
-        columns, rows = at[is_inside].astype(int).T
+        is_inside = self.contains(positions)
+        columns, rows = self.to_grid(positions[is_inside]).astype(int).T
         is_free = np.zeros(len(positions), bool)
-        is_free[is_inside] = cells[rows, columns] == FREE
+        is_free[is_inside] = self.cells()[rows, columns] == FREE
         return is_free
 
     @property

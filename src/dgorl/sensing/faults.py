@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from dgorl.io.dates import date_suffix
@@ -10,6 +10,9 @@ from dgorl.io.dates import date_suffix
 RADIO = "radio"
 FIX = "fix"
 OPERATOR_POSE = "operator's pose"
+SITE_MAP = "site map"
+DISPUTED = "contradicts a pose that the ranges or a confirmed localizer support"
+SETTLE_DISPUTE = "if that pose is right, set it again; otherwise set the right one, or drive the robot 2 m by hand"
 MOVED_WORLD = "has differed from the world frame for too long"
 DEGRADED = "differs from the odometry and ranges by far more than its stated sigma"
 OVERRULED = "contradicts the pose that an operator has set"
@@ -48,7 +51,7 @@ class SensorFault:
     @property
     def is_shared(self) -> bool:
         """Whether the team has found this fault, so that every robot reports it."""
-        return self.is_silence or self.sensor in (FIX, OPERATOR_POSE)
+        return self.is_silence or self.sensor in (FIX, OPERATOR_POSE, SITE_MAP)
 
     @property
     def kind(self) -> tuple[str, str, str]:
@@ -95,3 +98,34 @@ def ignored_pose(robot: str, stamp: float, wait_s: float) -> SensorFault:
     action = f"it still will if that robot's odometry begins or resumes within {wait_s:g} s of it, unless it drives on"
     advice = "check that this robot is switched on and sends odometry, and then set its pose again"
     return SensorFault(robot, OPERATOR_POSE, stamp, "has not taken effect", action, advice)
+
+
+def disputed_pose(robot: str, stamp: float) -> SensorFault:
+    """Return the fault of the pose that an operator has set at ``stamp`` seconds, against healthy witnesses."""
+    action = "it is held back, and the robot must not drive"
+    return SensorFault(robot, OPERATOR_POSE, stamp, DISPUTED, action, SETTLE_DISPUTE)
+
+
+def outside_map(robot: str, since: float) -> SensorFault:
+    """Return the fault of a robot whose world position has been outside the site map from ``since`` seconds on."""
+    advice = "check the map's `origin` and `resolution`, and that the poses use its frame"
+    return SensorFault(robot, SITE_MAP, since, "does not contain the robot", "no wall checks its pose", advice)
+
+
+def map_disagrees(
+    robot: str, since: float, places: Sequence[complex], shift: complex | None, *, has_fixes: bool, is_stopped: bool
+) -> SensorFault:
+    """Return the fault of a robot whose path crosses obstacles at some ``places``, unless it has a ``shift``.
+
+    Both are x + iy in meters.
+    """
+    last = f"({places[-1].real:.1f}, {places[-1].imag:.1f})"
+    where = f"an obstacle at {last}" if len(places) == 1 else f"obstacles at {len(places)} places, lastly at {last}"
+    symptom = f"and the {'fixes' if has_fixes else 'ranges'} disagree, because the robot's path crosses {where}"
+    if shift is not None:
+        symptom += f", and would fit if it were shifted by ({shift.real:.1f}, {shift.imag:.1f}) m"
+    action = "the robot must not drive" if is_stopped else "the pose stays in use"
+    advice = (
+        "check that the localizer, the docks and the anchors use this map, and that its `origin` and walls are right"
+    )
+    return SensorFault(robot, SITE_MAP, since, symptom, action, advice)

@@ -7,7 +7,8 @@ their source has ignored. Refusals are logged at the level ``DEBUG``.
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence, Set
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from itertools import combinations
@@ -40,6 +41,7 @@ class Origin(Enum):
     FIXES = "fixes"
     OPERATOR = "an operator"
     SAVED_STATE = "the saved state"
+    SURVEY = "the survey of the beacons"
 
 
 class Admission(Enum):
@@ -50,6 +52,12 @@ class Admission(Enum):
     """They agree with the track, and only correct it."""
     REPLACES = auto()
     """They contradict the track, or its pose is in doubt."""
+    GIVES_HEADING = auto()
+    """They replace a heading that the track does not know, and only correct its position."""
+    DISPUTED = auto()
+    """They are held back, because healthy witnesses support the track."""
+    DISMISSED = auto()
+    """Their dispute has ended without them."""
 
 
 class Refusal(Enum):
@@ -149,10 +157,19 @@ def refuse(origin: Origin, keys: Collection[SegmentKey], stamp: float, refusal: 
     return refusal
 
 
+@contextmanager
+def refusing_undetermined(origin: Origin, keys: Collection[SegmentKey], stamp: float) -> Iterator[None]:
+    """Refuse the poses of some segments if their preparation fails numerically. The parts then stay apart."""
+    try:
+        yield
+    except (Undetermined, np.linalg.LinAlgError):
+        refuse(origin, keys, stamp, Refusal.UNDETERMINED)
+
+
 def _start(view: MeasurementView, proposal: Proposal) -> Track:
     """Return the track of poses that need no replay, because they depend little on the calibration."""
     component = replace(proposal.component, covariance=_widen(proposal))
-    if proposal.origin is Origin.SAVED_STATE:
+    if proposal.origin in (Origin.SAVED_STATE, Origin.SURVEY):
         component = _with_own_prior(component, proposal.stamp)
     earlier = find_continued(component, proposal.before)
     if earlier is not None:

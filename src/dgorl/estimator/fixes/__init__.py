@@ -1,8 +1,9 @@
 """Fixes, which measure robots against the world frame.
 
 ``alignment`` finds the pose of a component in the world from its fixes, and ``merging`` merges the two. From then on,
-the tracker uses and judges each fix (see ``tracking.verdicts`` and ``evidence.disputes``). ``relocation`` replaces a
-world pose at once, and ``outcome`` applies both to each second. ``world_frame`` decides which world poses are given up.
+the tracker uses and judges each fix (see ``tracking.verdicts`` and ``evidence.disputes``). ``operator_poses`` rules on
+an operator's poses by the healthy sources of ``support``, and ``relocation`` replaces a world pose at once. ``outcome``
+applies all these to each second. ``world_frame`` decides which world poses are given up.
 
 Merging. One fix with a heading ties its component to the world at the next whole second. Positions alone are fitted to
 the recent paths until they give the rotation. If two components measure each other, their fixes must give their
@@ -17,7 +18,7 @@ Odometry may be the cause of a large error too. The world position therefore gai
 the fixes win after some minutes. A source whose fix is far from every likely hypothesis is not used until the error has
 halved. ``life_cycle.sources`` has the states of a source.
 
-Relocation. An operator's pose that contradicts the estimate removes the world from its component, and merges the two
+Relocation. An operator's pose that replaces the estimate removes the world from its component, and merges the two
 again. Known initial poses and the poses that peers have announced are discarded with the old world frame.
 
 The graph of a sliding window gets the fixes only through its prior.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from math import hypot
 
@@ -12,7 +11,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.ellipse import major_sigma
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Accuracy, Origin, Proposal, Refusal, admit, refuse
+from dgorl.estimator.admission.admit import Accuracy, Origin, Proposal, Refusal, admit, refuse, refusing_undetermined
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.fixes.alignment import WorldPose, find_world_pose, propagate_fix
 from dgorl.estimator.fixes.tuning import FIXES
@@ -49,7 +48,7 @@ def merge_by_fixes(
         waiting = [key for key in waiting if key not in members]
         if not usable:
             continue
-        with suppress(Undetermined, np.linalg.LinAlgError):  # The parts then stay apart.
+        with refusing_undetermined(Origin.FIXES, usable, step.now):
             followed = world and follow(world)
             merged = _merge(step, own and follow(own), followed, usable)
             if isinstance(merged, Track):

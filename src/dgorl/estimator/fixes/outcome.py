@@ -8,11 +8,19 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import find_driven
+from dgorl.estimator.admission.admit import Admission, Origin, find_driven, refusing_undetermined
 from dgorl.estimator.events import Event
 from dgorl.estimator.fixes.alignment import link_to_world
 from dgorl.estimator.fixes.merging import merge_by_fixes
-from dgorl.estimator.fixes.relocation import agrees_with, find_correction, find_operator_pose, relocate
+from dgorl.estimator.fixes.operator_poses import (
+    Ruling,
+    add_travel,
+    find_operator_pose,
+    is_repetition,
+    rule_on_pose,
+    settle_dispute,
+)
+from dgorl.estimator.fixes.relocation import find_correction, relocate
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Link, Step
 from dgorl.estimator.life_cycle.robots import Robots, State
@@ -20,9 +28,11 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.estimator.world_frame import WorldFrame, WorldPoses, find_track_of, select_in_world
+from dgorl.estimator.world_frame import OperatorPose, WorldFrame, WorldPoses, find_track_of, select_in_world
 from dgorl.measurements import WORLD, Fix
-from dgorl.sensing.faults import SensorFault, ignored_pose
+from dgorl.sensing.faults import SensorFault, disputed_pose, ignored_pose
+
+_WITHOUT_EFFECT = (Admission.DISPUTED, Admission.DISMISSED)
 
 
 @dataclass(frozen=True)
@@ -70,14 +80,20 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     proven = robots.in_state(State.PROVEN).keys()
     current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
     with_fixes = [key for key in current if key.robot in view.fixes]
-    poses = {key: pose for key in with_fixes if (pose := find_operator_pose(step, key))}
+    new = {key: fix for key in with_fixes if (fix := find_operator_pose(step, key))}
+    poses, rulings = _rule_on_poses(second, before, new, current)
 
-    tracks, fused = _fuse_agreeing(second, before.tracks, poses)
+    tracks, fused = _fuse_agreeing(second, before.tracks, rulings)
     found = WorldPoses(tracks, before.coasting)
     effective = set(fused)
     for key in (key for key in with_fixes if key not in fused):
-        with suppress(Undetermined):
-            if fix := poses.get(key) or find_correction(step, found.tracks, key, sources, second.follow):
+        ruling = rulings.get(key)
+        is_replaced = ruling is not None and ruling.admission not in _WITHOUT_EFFECT
+        with refusing_undetermined(Origin.OPERATOR if is_replaced else Origin.FIXES, [key], now):
+            if ruling is not None and is_replaced:
+                found = relocate(step, found, key, ruling.fix, proven, second.follow, spares_peers=ruling.spares_peers)
+                effective.add(key)
+            elif fix := find_correction(step, found.tracks, key, sources, second.follow):
                 found = relocate(step, found, key, fix, proven, second.follow)
                 effective.add(key)
 
@@ -86,11 +102,12 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, second.follow)
 
     ignored = {**before.world.ignored_poses, **_find_operator_stamps(view, now)}
-    for key in effective & poses.keys():
+    for key in (key for key in new if key in effective or poses[key].is_disputed):
         ignored.pop(key.robot, None)
     world = replace(
         before.world,
         ignored_poses=ignored,
+        operator_poses=poses,
         fused_poses=(*before.world.fused_poses, *fused.items()),
         relocated=before.world.relocated | found.relocated,
     )
@@ -102,17 +119,50 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     return FixOutcome(tracks, found.coasting, world, jumps)
 
 
+def _rule_on_poses(
+    second: _Second, before: FixOutcome, new: Mapping[SegmentKey, Fix], current: Sequence[SegmentKey]
+) -> tuple[dict[SegmentKey, OperatorPose], dict[SegmentKey, Ruling]]:
+    """Return the record of each robot's last pose from an operator, and the rulings on the new and disputed ones."""
+    step = second.step
+    walls = before.world.walls
+    poses = {key: pose for key, pose in before.world.operator_poses.items() if _is_present(step, key)}
+    waiting = [key for key in current if key not in new and key in poses and poses[key].is_disputed]
+    if not new and not waiting:
+        return poses, {}
+    started = find_track_of(before.tracks, WORLD_KEY)
+    world = None
+    with suppress(Undetermined):  # The poses then replace the estimate, which reports a further failure.
+        world = started and second.follow(started)
+    rulings = {}
+    for key, fix in new.items():
+        poses[key] = OperatorPose(fix, is_repetition(poses.get(key), fix))
+        rulings[key] = Ruling(Admission.REPLACES, fix)
+        if started is not None and world is not None and key in world.paths and started.stamp < fix.stamp:
+            rulings[key] = rule_on_pose(step, world, key, poses[key], walls)
+        poses[key] = poses[key]._replace(is_disputed=rulings[key].admission is Admission.DISPUTED)
+    for key in waiting:
+        poses[key] = add_travel(step, key, poses[key])
+        rulings[key] = settle_dispute(step, world, key, poses[key], walls)
+        if rulings[key].admission is Admission.REPLACES:
+            poses[key] = OperatorPose(rulings[key].fix)
+        elif rulings[key].admission is Admission.DISMISSED:
+            del poses[key]
+    return poses, rulings
+
+
+def _is_present(step: Step, key: SegmentKey) -> bool:
+    """Return whether a segment is its robot's newest, and has not ended long ago."""
+    segment = step.view.segment_at(key.robot, step.now)
+    return segment is not None and segment.key == key and segment.end >= step.view.horizon(step.now)
+
+
 def _fuse_agreeing(
-    second: _Second, tracks: Sequence[Track], poses: Mapping[SegmentKey, Fix]
+    second: _Second, tracks: Sequence[Track], rulings: Mapping[SegmentKey, Ruling]
 ) -> tuple[Sequence[Track], Mapping[SegmentKey, Fix]]:
     """Return the tracks with those of an operator's poses that agree with the estimate, and these poses."""
-    world = find_track_of(tracks, WORLD_KEY)
-    if world is None:
-        return tracks, {}
-    with suppress(Undetermined):
-        new = ((key, fix) for key, fix in poses.items() if key in world.paths and world.stamp < fix.stamp)
-        if fused := {key: fix for key, fix in new if agrees_with(second.step, second.follow(world), key, fix)}:
-            return [second.fuse(track, fused) if track is world else track for track in tracks], fused
+    if fused := {key: each.fix for key, each in rulings.items() if each.admission is Admission.FUSED}:
+        with suppress(Undetermined):  # They then replace the estimate.
+            return [second.fuse(track, fused) if track.component.has_world else track for track in tracks], fused
     return tracks, {}
 
 
@@ -123,9 +173,11 @@ def _find_operator_stamps(view: MeasurementView, now: float) -> dict[str, float]
 
 
 def find_ignored_poses(world: WorldFrame, members: Set[str] | None, now: float) -> list[SensorFault]:
-    """Return a fault for each recent pose from an operator that has had no effect on one of the estimated robots."""
-    return [
+    """Return a fault for each recent or disputed pose from an operator that has had no effect on an estimated robot."""
+    ignored = [
         ignored_pose(robot, stamp, STORE.start_delay_s)
         for robot, stamp in sorted(world.ignored_poses.items())
         if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
     ]
+    disputed = (each.fix for _, each in sorted(world.operator_poses.items()) if each.is_disputed)
+    return [*ignored, *(disputed_pose(fix.robot, fix.stamp) for fix in disputed)]

@@ -1,16 +1,12 @@
-"""Finds and judges the poses that take effect at once: an operator's, or a correction before the robot has moved."""
+"""Replaces a world pose at once, by an operator's or by a correction before the robot has moved."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
 from math import hypot
 
-import numpy as np
-
 from dgorl import se2
-from dgorl.estimator.admission.admit import Admission, Origin
-from dgorl.estimator.events import EventKind, report
-from dgorl.estimator.fixes.alignment import fix_sigma, propagate_fix
+from dgorl.estimator.fixes.alignment import fix_sigma
 from dgorl.estimator.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.formation.contacts import recent_contacts
@@ -19,7 +15,6 @@ from dgorl.estimator.life_cycle.sources import Sources
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import PoseOrigin
 from dgorl.estimator.world_frame import WorldEvidence, WorldPoses, find_track_of, give_up
@@ -27,30 +22,6 @@ from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
 """Brings a track to the time of the step."""
-
-
-def find_operator_pose(step: Step, key: SegmentKey) -> Fix | None:
-    """Return the operator's pose that takes effect in the last second, unless the robot has left it unseen.
-
-    A pose from a gap applies where the odometry resumes. A robot that moves at both ends has driven through that gap.
-    One end is no evidence, because some drivers are silent at rest.
-    """
-    view = step.view
-    pose = view.operator_pose_on(key, step.now - 1.0, step.now)
-    if pose is None or pose.stamp != key.begin:
-        return pose
-    earlier = [each for each in view.trajectories[key.robot].segments if each.key.begin < key.begin]
-    if not earlier or earlier[-1].end < view.horizon(step.now):
-        return pose
-    waiting = view.fixes[key.robot].between(key.begin - STORE.start_delay_s, key.begin)
-    unseen_s = key.begin - max(fix.stamp for fix in waiting if fix.by_operator)
-    twists = earlier[-1].core.twist(key.begin), step.segments[key].core.last_twist(step.now)
-    return None if all(_leaves_pose(twist, unseen_s) for twist in twists) else pose
-
-
-def _leaves_pose(twist: tuple[float, float, float], seconds: float) -> bool:
-    vx, vy, omega = twist
-    return hypot(vx, vy) * seconds > FIXES.unseen_travel_m or abs(omega) * seconds > FIXES.unseen_turn_rad
 
 
 def find_correction(
@@ -71,54 +42,30 @@ def find_correction(
     return poses[-1] if is_parked else None
 
 
-def agrees_with(step: Step, track: Track, key: SegmentKey, fix: Fix) -> bool:
-    """Return whether an operator's pose is only one more measurement for the track that has the world frame."""
-    chi_square = _measure_misfit(step, track, key, fix) if _has_sound_world_pose(track, key) else None
-    agrees = chi_square is not None and chi_square <= FIXES.agreeing_chi_square
-    numbers = {} if chi_square is None else {"chi_square": chi_square, "limit": FIXES.agreeing_chi_square}
-    report(EventKind.ADMISSION, [key], Origin.OPERATOR, Admission.FUSED if agrees else Admission.REPLACES, **numbers)
-    return agrees
-
-
 def relocate(
-    step: Step, before: WorldPoses, key: SegmentKey, fix: Fix, proven: Set[SegmentKey], follow: Follow
+    step: Step,
+    before: WorldPoses,
+    key: SegmentKey,
+    fix: Fix,
+    proven: Set[SegmentKey],
+    follow: Follow,
+    *,
+    spares_peers: bool = False,
 ) -> WorldPoses:
     """Give a robot the world pose of a fix. Its component moves with it, unless its pose in there is in doubt.
 
-    ``proven`` holds the robots whose relative poses the ranges have proven. Raises Undetermined if the tracker fails.
+    ``proven`` holds the robots whose relative poses the ranges have proven. With ``spares_peers``, the robot moves
+    alone in any case. Raises Undetermined if the tracker fails.
     """
     followed = [follow(track) if key in track.paths or track.component.has_world else track for track in before.tracks]
     own = find_track_of(followed, key)
-    is_alone = own is None or _moves_alone(step, own, key, proven)
+    is_alone = own is None or spares_peers or _moves_alone(step, own, key, proven)
     evidence = WorldEvidence.POSE_MOVES_ROBOT if is_alone else WorldEvidence.POSE_MOVES_COMPONENT
     rest = give_up(before._replace(tracks=followed), evidence, key)
     moving = find_track_of(rest.tracks, key)
     staying = find_track_of(rest.tracks, WORLD_KEY)
     others = (track for track in rest.tracks if track not in (moving, staying))
     return rest._replace(tracks=[*others, merge_at_fix(step, moving, staying, key, fix)])
-
-
-def _has_sound_world_pose(track: Track, key: SegmentKey) -> bool:
-    """Return whether a robot has a world pose that is neither in doubt, nor only an operator's earlier attempt."""
-    verdicts = track.verdicts
-    if key in track.suspects or verdicts.disputes(key):
-        return False
-    if key in verdicts.by_operator and not verdicts.pose_origins[key].has_moved and not verdicts.accepted:
-        return False
-    return key not in track.unconfirmed - verdicts.vouched_for
-
-
-def _measure_misfit(step: Step, track: Track, key: SegmentKey, fix: Fix) -> float | None:
-    """Return the χ² between a pose and that of a track, or None if the track does not know the heading."""
-    component = with_covariance(step, track)
-    assert component.covariance is not None
-    first = 3 * component.segments.index(key)
-    covariance = component.covariance[first : first + 3, first : first + 3]
-    if covariance[2, 2] > FIXES.heading_sigma_rad**2:
-        return None
-    given = propagate_fix(step, component, key, fix)
-    error = se2.between(component.sequences[key].poses[-1], given.pose)
-    return float(error @ np.linalg.solve(covariance + given.tangent, error))
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:

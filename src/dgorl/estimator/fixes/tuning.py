@@ -21,6 +21,10 @@ class FixTuning:
     """A source corrects the pose of a parked robot if it steps by so many of its σ. Less may be noise."""
     agreeing_chi_square: float = 11.34
     """An operator's pose agrees with the estimate up to this squared Mahalanobis distance, as 99 % of right ones do."""
+    repeating_chi_square: float = 3.0
+    """An operator's pose repeats the previous one up to this distance, which is 1.2 m or 0.6 rad for those of RViz."""
+    settling_travel_m: float = 2.0
+    """If the ranges still support the estimate after this travel, they have confirmed its heading too."""
     unseen_travel_m: float = 0.3
     """An operator's pose from a gap in the odometry is outdated if the robot has probably driven this far since."""
     unseen_turn_rad: float = 0.15

@@ -107,6 +107,7 @@ class Predictor(NamedTuple):
             predicted,
             maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed),
             world_position=lambda: None,
+            world_verdict=lambda: None,
             team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )

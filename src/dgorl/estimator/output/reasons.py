@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from dgorl.estimate import NO_DATA, ReasonCode
+from dgorl.estimate import NO_DATA, ReasonCode, WorldStatus
+from dgorl.sensing.faults import DISPUTED, SETTLE_DISPUTE
 
 _MIRROR = "a flip ambiguity remains: the mirror image of the team fits the measurements too"
 _MORE_ANTENNAS = "measure {robot} with three antennas that are not on one line, on one robot or on several"
@@ -60,6 +61,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "the fixes of {robot} contradict the earlier ones, and nothing shows which are right",
         "relocalize {robot} if its fixes are wrong; otherwise they are accepted after a minute",
     ),
+    ReasonCode.POSE_DISPUTED: (f"the pose that an operator has set for {{robot}} {DISPUTED}", SETTLE_DISPUTE),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (
         "the peer is outside the neighborhood that this robot estimates",
         "come into range, or raise `neighbourhood`",
@@ -147,6 +149,42 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "keep moving within range, and enter the positions of any beacons that have none",
     ),
 }
+
+_SET_POSE = "set its pose, or report its dock"
+_WORLD_TEXTS: Mapping[WorldStatus, tuple[str, str]] = {
+    WorldStatus.USABLE: ("", ""),
+    WorldStatus.NO_POSE: ("{robot} has no world pose", _SET_POSE),
+    WorldStatus.NO_HEADING: ("the heading of {robot} is not known", "set its pose, or drive it a meter by hand"),
+    WorldStatus.UNCONFIRMED: (
+        "the ranges have not confirmed the new pose of {robot}",
+        "wait a few seconds; if that does not help, set its pose, and set it again if the ranges still object",
+    ),
+    WorldStatus.INCONSISTENT: ("the ranges contradict the odometry of {robot}", "call `moved`, and then set its pose"),
+    WorldStatus.FIX_DISPUTED: (
+        _TEXTS[ReasonCode.FIX_DISPUTED][0],
+        "set the pose of that robot; otherwise its fixes are accepted after `fix_patience`",
+    ),
+    WorldStatus.POSE_DISPUTED: _TEXTS[ReasonCode.POSE_DISPUTED],
+    WorldStatus.MAP_DISPUTED: (
+        "the fixes or anchors that locate {robot} lead through wall after wall of the site map",
+        "give the localizer and the anchors the frame of that map, or set the pose of the robot that has the fault",
+    ),
+    WorldStatus.CARRIED: ("{robot} is carried", "call `moved` once it has been put down"),
+    WorldStatus.MOVED: ("{robot} was moved", _SET_POSE),
+}
+
+
+def explain_world_status(status: WorldStatus, robot: str) -> tuple[str, str]:
+    """Return why a robot must not drive on its world pose, and the advice to the operator."""
+    reason, remedy = _WORLD_TEXTS[status]
+    return reason.format(robot=robot), remedy.format(robot=robot)
+
+
+def explain_stop(status: WorldStatus, robot: str) -> tuple[str, str]:
+    """Return the same texts for an observer, who does not know whose fixes are disputed."""
+    culprit = "a robot" if status is WorldStatus.FIX_DISPUTED else robot
+    reason, remedy = explain_world_status(status, culprit)
+    return f"{robot} must not drive on its world pose, because {reason}", remedy
 
 
 @dataclass(frozen=True)

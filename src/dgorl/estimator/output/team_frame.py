@@ -23,12 +23,13 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
-from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
+from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose, WorldStatus
 from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.output.world_verdict import Testimony
 from dgorl.estimator.store.segments import Segment, SegmentKey, is_missing, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, LATE
@@ -44,6 +45,12 @@ _LOSSES = {
     ReasonCode.OWN_ODOMETRY_LATE: TeamFrameStatus.OWN_ODOMETRY_LATE,
     ReasonCode.FIX_DISPUTED: TeamFrameStatus.FIX_DISPUTED,
 }
+_WITHHELD = {
+    WorldStatus.INCONSISTENT: TeamFrameStatus.INCONSISTENT,
+    WorldStatus.FIX_DISPUTED: TeamFrameStatus.FIX_DISPUTED,
+    WorldStatus.POSE_DISPUTED: TeamFrameStatus.POSE_DISPUTED,
+}
+"""The verdicts under which a robot has no team pose."""
 
 
 def has_surveyed_world(configuration: Configuration) -> bool:
@@ -119,7 +126,7 @@ class TeamFrame:
         self._origins = origins
 
     def locate(
-        self, view: MeasurementView, team: TeamNow, estimate: Estimate
+        self, view: MeasurementView, team: TeamNow, estimate: Estimate, testimony: Testimony
     ) -> Callable[[], TeamPose | TeamFrameStatus] | TeamFrameStatus:
         """Return a function that gives the ego's pose in the team frame, or else the reason why it has none.
 
@@ -142,14 +149,12 @@ class TeamFrame:
             if (carrier := self.carrier(view, team, own, now)) is None:
                 return TeamFrameStatus.NO_REFERENCE
             return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
-        if own.key in team.suspects or own.key in team.excluded:
-            return TeamFrameStatus.INCONSISTENT
+        if withheld := _WITHHELD.get(testimony.status):
+            return withheld
         if is_world and WORLD in estimate and self.fixed_since <= now:
             return partial(find_site_pose, estimate[WORLD], jumps, limits)
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
-        if is_world and team.verdicts.is_world_disputed:
-            return TeamFrameStatus.FIX_DISPUTED
         return self._locate_through_peer(view, team, estimate, own, finish)
 
     def _locate_through_peer(
@@ -217,7 +222,7 @@ class TeamFrame:
             stamp = each.stamp + offset + (view.configuration.motion.lag if each.covariance is None else 0.0)
             is_of_frame = (each.covariance is not None) == self.is_world(view, now)
             # A peer announces poses in a discarded world until it has received the reason too.
-            is_discarded = each.covariance is not None and stamp <= team.world_replaced_at + LATE
+            is_discarded = each.covariance is not None and stamp <= team.world.replaced_at + LATE
             if is_of_frame and not is_discarded and since - _ROUNDING_S <= stamp <= until + _ROUNDING_S:
                 usable.append((min(max(stamp, since), until), each))
         for stamp, each in usable[-2:]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from math import inf
 from types import MappingProxyType
 
 import numpy as np
@@ -30,6 +29,7 @@ from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.tracking.verdicts import Verdicts
+from dgorl.estimator.world_frame import WorldFrame
 from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME
@@ -87,8 +87,8 @@ class TeamNow(Deferring):
     """The radios that are silent at the underlying checkpoint, and the fixes that are wrong now."""
     verdicts: Verdicts = field(default_factory=Verdicts)
     """The tracker's verdicts on the sources of fixes."""
-    world_replaced_at: float = -inf
-    """When any world pose was last given up or replaced, in seconds."""
+    world: WorldFrame = field(default_factory=WorldFrame)
+    """The record of the world frame."""
     events: tuple[Event, ...] = ()
     """The recent decisions up to the underlying checkpoint."""
 

@@ -11,6 +11,8 @@ class OutputTuning:
 
     prediction_overlap_s: float = 1.5
     """A prediction also reads this many seconds of the odometry that its update used, for twists and gyro biases."""
+    drivable_heading_sigma_rad: float = 0.5
+    """No robot may drive with a less certain heading. This is twice the σ of a pose from RViz, which must suffice."""
     different_clocks_s: float = 60.0
     """A robot is taken to use two clocks if its odometry and its other measurements are further apart than this."""
     log_odds_sigma: float = 2.0

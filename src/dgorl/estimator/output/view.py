@@ -26,6 +26,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
+from dgorl.estimator.output.world_verdict import hear_witnesses
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -69,6 +70,8 @@ class RobotView:
         self._stalled = team.stalled
         self._unsupported = team.verdicts.unsupported
         own = self._own.key if self._own is not None else None
+        self.testimony = hear_witnesses(team, robot, own, now)
+        """What speaks for and against the ego's world pose."""
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
         self._contradicted: Collection[str] = state.contradicted if state else ()
@@ -118,7 +121,7 @@ class RobotView:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
         unconfirmed = state.unconfirmed - self._team.verdicts.vouched_for
-        if fault := self._dispute(self._own) or self._lacking_confirmation(self._own, unconfirmed):
+        if fault := self.testimony.reason or self._lacking_confirmation(self._own, unconfirmed):
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)
 
@@ -423,14 +426,6 @@ class RobotView:
         is_fixed = fixes is not None and fixes.between(self._now - self._view.given.status.age, self._now)
         is_restart = self._view.given.motion.stays_when_off and not is_fixed
         return reason if is_restart else replace(reason, code=ReasonCode.FIX_UNCONFIRMED)
-
-    def _dispute(self, own: Segment) -> Reason | None:
-        """Return the reason to report if fixes dispute the ego's world pose."""
-        verdicts = self._team.verdicts
-        if not verdicts.disputes(own.key):
-            return None
-        robot = verdicts.objecting[0].key.robot if verdicts.is_world_disputed else self._robot
-        return because(ReasonCode.FIX_DISPUTED, robot=robot)
 
     def _coasting_with(self, key: SegmentKey) -> TeamState | None:
         """Return the newest coarse poses that relate the ego to a member from which it has parted."""

@@ -44,7 +44,8 @@ def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> 
     now = track.stamp
     keys = track.component.segments
     current = [k for k, key in enumerate(keys) if track.paths[key].last == now * KEYFRAMES_PER_SECOND]
-    kept = [k for k in current if keys[k] not in checkpoint.robots.inconsistent]
+    doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
+    kept = [k for k in current if keys[k] not in doubted]
     poses, covariance = track.graph_state(view)
 
     def save_member(key: SegmentKey, pose: Array) -> SavedMember:

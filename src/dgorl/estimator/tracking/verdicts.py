@@ -50,6 +50,25 @@ class PoseOrigin(NamedTuple):
     was_off: bool
 
 
+class LinkSupport(NamedTuple):
+    """What the links of a member say about its position. Times are in seconds."""
+
+    measured_at: float = -inf
+    anchor_at: float = -inf
+    peer_at: float = -inf
+    """When a link to a surveyed beacon, and one to any other member, last fitted without an excess."""
+    is_agreed: bool = False
+    """Whether its recent links would confirm a restart."""
+
+    def is_measured_at(self, now: float) -> bool:
+        """Return whether the member has had a link shortly before ``now``."""
+        return now - self.measured_at <= TRACKING.fix_outlier_s
+
+    def object_at(self, now: float) -> bool:
+        """Return whether the member has links that do not confirm its position. They may only be blocked."""
+        return self.is_measured_at(now) and not self.is_agreed
+
+
 class Verdicts(NamedTuple):
     """The sources of one track whose last fix was ``accepted``, however long ago, and those that are ``wrong`` now."""
 
@@ -60,6 +79,9 @@ class Verdicts(NamedTuple):
     degraded: Sequence[Source] = ()
     """The current sources whose positions are used, but with a far larger error than they state."""
     pose_origins: Mapping[SegmentKey, PoseOrigin] = MappingProxyType({})
+    rejected: frozenset[SegmentKey] = frozenset()
+    """The members whose last fix with a heading was rejected, however short or old that disagreement is."""
+    links: Mapping[SegmentKey, LinkSupport] = MappingProxyType({})
 
     @property
     def by_operator(self) -> set[SegmentKey]:
@@ -99,4 +121,6 @@ def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: fl
     wrong = [each for each in current if each.wrong_s >= TRACKING.fix_outlier_s]
     degraded = [each for each in current if each.degraded_since < inf and each not in wrong]
     pose_origins = {members[row[0]]: PoseOrigin(*row[1:]) for row in core.pose_origins()}
-    return Verdicts(accepted, wrong, is_surveyed, degraded, pose_origins)
+    rejected = frozenset(each.key for each in sources if each.has_heading and each.wrong_s >= 0.0)
+    links = {members[k]: LinkSupport(*row) for k, row in enumerate(core.link_support())}
+    return Verdicts(accepted, wrong, is_surveyed, degraded, pose_origins, rejected, links)

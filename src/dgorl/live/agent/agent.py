@@ -15,7 +15,8 @@ from math import ceil, floor, inf
 from msgspec import UNSET
 
 from dgorl.errors import MeasurementError
-from dgorl.estimate import LinkState, TeamFrameStatus
+from dgorl.estimate import LinkState, TeamFrameStatus, WorldStatus
+from dgorl.estimator.output.world_verdict import verdict_without_pose
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.downtime import Downtime
@@ -30,12 +31,20 @@ from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals, with_lateness, world_position_of
+from dgorl.live.telemetry.report import (
+    ErrorLine,
+    Report,
+    TrafficTotals,
+    Verdict,
+    encode_verdict,
+    with_lateness,
+    world_position_of,
+)
 from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
-from dgorl.protocol.bundles.bundle import Moved, Sealed
+from dgorl.protocol.bundles.bundle import Moved, Sealed, segment_epoch
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
 from dgorl.protocol.bundles.keys import Signer
@@ -556,8 +565,19 @@ class Agent:
             stalled=self.latest is not None and self.latest.estimate.stalled,
             overloaded=self._overload.is_overloaded,
             world_position=None if self.latest is None else world_position_of(self.latest.estimate),
+            world_verdict=self._find_verdict(),
         )
         return with_lateness(report, self._exchanged_at)
+
+    def _find_verdict(self) -> Verdict | None:
+        """Return the estimator's verdict, unless a kidnapping has been reported that no odometry has shown it yet."""
+        if self.latest is None or (verdict := self.latest.estimate.world_verdict) is None:
+            return None
+        is_outdated = self.latest.epoch not in (None, segment_epoch(self.journal.epoch, self._bundler.newest_track))
+        if self._sensors.is_carried or is_outdated:
+            status = WorldStatus.CARRIED if self._sensors.is_carried else WorldStatus.MOVED
+            verdict = verdict_without_pose(status, self.robot, verdict.jumps)
+        return encode_verdict(verdict)
 
     def close(self) -> None:
         """Leave the network and close the journal. Raises JournalError if writing fails."""
@@ -622,19 +642,8 @@ class Agent:
         if is_watched(self.transport):
             head = self._telemetry.head(now)
             silent = [fault.robot for fault in report.faults if fault.is_silence]
-            details = write_details(
-                head,
-                report.peers,
-                links,
-                self._signer,
-                is_stalled=report.stalled,
-                silent_radios=silent,
-                faults=report.faults,
-                team_pose=report.team_pose,
-                lateness=report.lateness,
-                is_overloaded=report.overloaded,
-                site_map=identify_map(self.team.configuration),
-            )
+            site_map = identify_map(self.team.configuration)
+            details = write_details(head, report, links, self._signer, silent_radios=silent, site_map=site_map)
             self.transport.send(DETAILS, details)
         self.transport.send(TELEMETRY, bulletin)
 

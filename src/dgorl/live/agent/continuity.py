@@ -46,15 +46,13 @@ class Continuity:
         previous, self._previous = self._previous, (predictor, own_motion)
         if previous is not None:
             self._advance(*previous, estimate)
-        if (own := estimate.team_pose) is None:
-            return predictor
-        if own.jumps + self._jumps < self._published_jumps:  # Late data has undone a jump, which is a jump too.
-            self._jumps = self._published_jumps + 1 - own.jumps
-        jumps = self._published_jumps = own.jumps + self._jumps
-        self.unused_jumps = max(self.unused_jumps, jumps + 1)
-        if not self._jumps:
-            return predictor
-        return predictor._replace(estimate=changed(estimate, team_pose=replace(own, jumps=jumps)))
+        verdict = estimate.world_verdict
+        if (own := estimate.team_pose or (verdict and verdict.pose)) is not None:
+            if own.jumps + self._jumps < self._published_jumps:  # Late data has undone a jump, which is a jump too.
+                self._jumps = self._published_jumps + 1 - own.jumps
+            self._published_jumps = own.jumps + self._jumps
+            self.unused_jumps = max(self.unused_jumps, self._published_jumps + 1)
+        return predictor._replace(estimate=_with_jumps(estimate, self._published_jumps))
 
     def _advance(self, previous: Predictor, own_motion: DeadReckoning, estimate: Estimate) -> None:
         elapsed = estimate.stamp - previous.estimate.stamp
@@ -65,6 +63,13 @@ class Continuity:
             x, y, theta = se2.compose(self.dead_reckoning, step.motion).tolist()
             self.dead_reckoning = x, y, theta
         self._jumps += _has_jumped(previous, estimate)
+
+
+def _with_jumps(estimate: Estimate, jumps: int) -> Estimate:
+    team_pose = estimate.team_pose and replace(estimate.team_pose, jumps=jumps)
+    if (verdict := estimate.world_verdict) is not None:
+        verdict = replace(verdict, pose=verdict.pose and replace(verdict.pose, jumps=jumps), jumps=jumps)
+    return changed(estimate, team_pose=team_pose, world_verdict=verdict)
 
 
 def _has_jumped(previous: Predictor, estimate: Estimate) -> bool:

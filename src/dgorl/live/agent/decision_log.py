@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import logging
 
+from dgorl.estimate import Estimate
 from dgorl.estimator.admission.admit import Admission
 from dgorl.estimator.events import Event, EventKind, NewEvents
 from dgorl.estimator.life_cycle.robots import Evidence
+from dgorl.estimator.output.world_verdict import VerdictChanges
 
 log = logging.getLogger("dgorl.agent")
 
@@ -16,10 +18,12 @@ class DecisionLog:
 
     def __init__(self) -> None:
         self._new = NewEvents()
+        self._verdicts = VerdictChanges()
 
-    def write(self, recent: tuple[Event, ...]) -> None:
-        """Log the new ones among the recent events of a checkpoint."""
-        for event in filter(_is_important, self._new.among(recent)):
+    def write(self, recent: tuple[Event, ...], estimate: Estimate | None = None) -> None:
+        """Log the new ones among the recent events of a checkpoint, and a change of the verdict in an estimate."""
+        changes = self._verdicts.among([] if estimate is None else [estimate])
+        for event in (*filter(_is_important, self._new.among(recent)), *changes):
             words = dict(zip(("decision", "cause", "result"), event.words, strict=True))
             numbers = {name: round(value, 3) for name, value in event.numbers}
             fields = {"stamp": event.stamp, "robots": " ".join(event.robots), **words, **numbers}

@@ -249,7 +249,6 @@ class Estimator:
                 stamp = now if override else self._team.estimate_time(self._clock[0], self._team_stamp)
                 stamp, own_stamp = self._continuity.timestamps.choose_on_own_clock(stamp, self._team_stamp, now)
                 team = self._team.update(stamp)
-                self._decisions.write(team.events)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
                 maneuvers = maneuvers_of(estimate)  # Planning happens here, and can take long.
@@ -258,7 +257,10 @@ class Estimator:
                 # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent), own_motion)
                 tag = None if self._ego == self._clock[0] else self._clock[0]
-                latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp))
+                self._decisions.write(team.events, predictor.estimate)
+                segment = self._team.history.view.segment_at(self._ego, stamp)
+                epoch = None if segment is None else segment.key.epoch
+                latest = LatestEstimate(predictor, own_stamp, tag, self._height_at(stamp), epoch)
         self.latest = latest
         if self.latest is None:
             self._continuity.timestamps.choose(now, now)

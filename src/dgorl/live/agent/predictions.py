@@ -35,6 +35,8 @@ class LatestEstimate:
     """The agent's name if it is a tag. The estimate is then that of the world."""
     height: tuple[float, float] | None = None
     """The robot's measured height and its variance, in m and m²."""
+    epoch: int | None = None
+    """The epoch of the robot's odometry on which the estimate rests."""
 
     @property
     def estimate(self) -> Estimate:

@@ -7,11 +7,12 @@ from math import inf
 
 import numpy as np
 
+from dgorl import se2
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.drive_permit import DrivePermit
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import resolve
-from dgorl.live.ros2.map_pose import MapPose, find_world_pose
+from dgorl.live.ros2.map_pose import MapPose, find_world_pose, read_verdict
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
 from dgorl.live.ros2.pose_keeper import PoseKeeper
@@ -86,7 +87,8 @@ class MapOutputs:
     def take(self, report: Report) -> list[messages.Message]:
         """Follow an estimate, and return the entries of the status on the permit and the transform."""
         is_premature = self._estimated_at == -inf and report.stamp < self._inputs.odometry_since + FIRST_ODOMETRY_S
-        found = None if is_premature else find_world_pose(report)
+        verdict = read_verdict(report)
+        found = None if is_premature else find_world_pose(verdict)
         T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
         with self._lock:
             self._reported_at = self._settings.now()
@@ -94,12 +96,14 @@ class MapOutputs:
             if found is not None and T_odom_ego is not None:
                 estimate = MapPose(find_origin(found.pose, T_odom_ego, report.stamp), found.tangent)
                 self._estimated_at = report.stamp
+                before = self._keeper.pose
                 is_followed = self._keeper.offer(estimate, report.team_pose, self._moved_at)
+                self._note_correction(before)
                 source = TransformSource.ESTIMATE if is_followed else TransformSource.HELD
             if not self._transform.claim():
                 source = TransformSource.OTHER
             if self._permit is not None:
-                self._permit.take(report, has_other_localizer=source is TransformSource.OTHER)
+                self._permit.take(report, verdict, has_other_localizer=source is TransformSource.OTHER)
         self.publish_due()
         world = report.peers.get(WORLD)
         cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"
@@ -108,6 +112,16 @@ class MapOutputs:
         late = describe_lateness(report.lateness, is_overloaded=False)
         with self._lock:
             return self._describe(source, "; ".join(filter(None, [cause, late])))
+
+    def _note_correction(self, before: MapPose | None) -> None:
+        """Let the permit wait for a transform that has changed. The old ones are dated ahead, and still apply."""
+        after = self._keeper.pose
+        if self._permit is None or before is None or after is None:
+            return
+        travel = self._inputs.own_travel(before.origin.stamp)
+        before = before if travel is None else before.follow(travel, self._settings.motion)
+        correction = se2.between(before.origin.T_team_ego, after.origin.T_team_ego)
+        self._permit.note_correction(correction, self._settings.transform_tolerance + self.interval)
 
     def note_kidnapping(self, *, is_carried: bool = False) -> None:
         """Make the pose unknown until a later estimate has one, because the robot was picked up or put down."""

@@ -10,7 +10,7 @@ from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple
 
 from dgorl.configuration import Motion
-from dgorl.estimate import Status, TeamFrameStatus
+from dgorl.estimate import Status, TeamFrameStatus, WorldStatus
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import LATE_S, Move, OwnPose, Peer, Report, Upper, describe_lateness
 from dgorl.measurements import WORLD
@@ -201,6 +201,9 @@ def status(
     frame = TeamFrameStatus.VALID if report.robot == WORLD else frame
     is_valid = frame is TeamFrameStatus.VALID
     remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
+    verdict = report.world_verdict
+    if verdict is not None and verdict.status is WorldStatus.MAP_DISPUTED:
+        remarks.append(verdict.reason)
     is_lost = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
     if is_lost:
         remarks.append("the team contradicts this robot's fixes")
@@ -220,6 +223,7 @@ def status(
             **_frame_values(report.team_pose),
             overloaded="yes" if report.overloaded else "no",
             lateness=f"{report.lateness:.1f}",
+            **({} if verdict is None else {"world_status": verdict.status}),
         ),
     }
     sensors = [

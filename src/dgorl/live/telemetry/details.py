@@ -16,9 +16,9 @@ import msgspec
 from msgspec import Meta
 
 from dgorl.ellipse import major_sigma
-from dgorl.estimate import LinkState, ReasonCode
+from dgorl.estimate import LinkState, ReasonCode, WorldStatus
 from dgorl.live.gossip.messages import Head
-from dgorl.live.telemetry.report import LATE_S, OwnPose, Peer
+from dgorl.live.telemetry.report import LATE_S, Report
 from dgorl.live.telemetry.site_maps import NO_MAP
 from dgorl.live.telemetry.telemetry import LARGEST_TELEMETRY, NAMES, Small, Telemetry, check_head, to_small
 from dgorl.live.transport.transport import DETAILS
@@ -26,7 +26,7 @@ from dgorl.measurements import LARGEST, WORLD, valid_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
 from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import Text
-from dgorl.sensing.faults import FIX, SensorFault
+from dgorl.sensing.faults import FIX
 
 
 class Details(Head, frozen=True):
@@ -36,8 +36,8 @@ class Details(Head, frozen=True):
     monitor can skip those that a later version adds. For the same reason, ``links`` also holds a row with the state
     ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
     The states ``wrong_fix SINCE`` and ``world X Y THETA SIGMA`` carry numbers. The latter is the sender's own pose.
-    The sender adds ``overloaded``, ``late SECONDS`` and ``map HASH`` about itself. A gateway's name is not valid in a
-    row, so these have the name ``agent``.
+    The sender adds ``overloaded``, ``late SECONDS``, ``map HASH`` and ``verdict STATUS`` about itself. A gateway's name
+    is not valid in a row, so these have the name ``agent``.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -53,38 +53,38 @@ _MAP_ROW = re.compile(r"map ([0-9a-f]+)")
 _LATE = "late"
 _OVERLOADED = "overloaded"
 _WRONG_FIX = "wrong_fix"
+_VERDICT = "verdict"
+_VERDICTS = {f"{_VERDICT} {status}": status for status in WorldStatus}
 _STATES = {state.value: state for state in LinkState}
 
 
 def write_details(
     head: Head,
-    peers: Mapping[str, Peer],
+    report: Report,
     links: Mapping[str, LinkState],
     signer: Signer,
     *,
-    is_stalled: bool = False,
-    silent_radios: Iterable[str] = (),
-    faults: Iterable[SensorFault] = (),
-    team_pose: OwnPose | None = None,
-    lateness: float = 0.0,
-    is_overloaded: bool = False,
-    site_map: str = NO_MAP,
+    silent_radios: Iterable[str],
+    site_map: str,
 ) -> bytes:
-    """Encode and sign the peers' reason codes and velocities, and the states of this robot's ranging ``links``.
+    """Encode and sign the details of a ``report``, and the states of this robot's ranging ``links``.
 
     ``head`` is the header of the telemetry message that they belong to.
     """
-    rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in peers.items()]
-    states = [(_AGENT, _OVERLOADED)] if is_overloaded else []
+    rows = [(name, peer.reason_code.value, _thousandths(peer.velocity)) for name, peer in report.peers.items()]
+    states = [(_AGENT, _OVERLOADED)] if report.overloaded else []
     if site_map != NO_MAP:
         states.append((_AGENT, f"map {site_map}"))
-    if lateness > LATE_S:
-        states.append((_AGENT, f"{_LATE} {lateness:.1f}"))
+    if report.world_verdict is not None:
+        states.append((_AGENT, f"{_VERDICT} {report.world_verdict.status}"))
+    if report.lateness > LATE_S:
+        states.append((_AGENT, f"{_LATE} {report.lateness:.1f}"))
     states += [(name, state.value) for name, state in links.items()]
-    stalled = [head.robot] * is_stalled + [name for name, peer in peers.items() if peer.stalled]
+    stalled = [head.robot] * report.stalled + [name for name, peer in report.peers.items() if peer.stalled]
     states += [(name, _STALLED) for name in stalled]
     states += [(name, _SILENT) for name in silent_radios]
-    states += [(fault.robot, f"{_WRONG_FIX} {fault.since:.1f}") for fault in faults if fault.sensor == FIX]
+    states += [(fault.robot, f"{_WRONG_FIX} {fault.since:.1f}") for fault in report.faults if fault.sensor == FIX]
+    team_pose = report.team_pose
     if team_pose is not None and team_pose.frame == WORLD and head.robot != WORLD:
         x, y, theta = team_pose.pose
         xx, xy, _, yy, _, _ = team_pose.covariance
@@ -134,6 +134,7 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
         lateness=max([0.0, *(seconds for _, (seconds,) in _numbers_in(details, _LATE, 1))]),
         overloaded=(_AGENT, _OVERLOADED) in details.links,
         site_map=next(maps, NO_MAP),
+        world_status=next((_VERDICTS[state] for _, state in details.links if state in _VERDICTS), None),
     )
 
 

@@ -13,6 +13,7 @@ from math import inf
 
 import msgspec
 
+from dgorl.estimate import WorldStatus
 from dgorl.live.gossip.ingress import MessageStamps
 from dgorl.live.gossip.messages import Digest
 from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
@@ -131,6 +132,12 @@ class Observer:
         bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
         found = {name: since for bulletin in bulletins for name, since in bulletin.wrong_fixes.items()}
         return [wrong_fixes(name, since) for name, since in sorted(found.items())]
+
+    def stopped(self, now: float) -> dict[str, WorldStatus]:
+        """Return the status of each running robot that has a world frame, but must not drive on its pose."""
+        bulletins = (each for seen in self.robots.values() if seen.live(now) for each in seen.recent_bulletins)
+        statuses = {each.robot: each.world_status for each in bulletins if each.world_status is not None}
+        return {robot: status for robot, status in sorted(statuses.items()) if status is not WorldStatus.USABLE}
 
     def is_file_stale(self, hashes: Collection[bytes], now: float) -> bool:
         """Return whether all running agents share one team file, which has none of the observer's ``hashes``."""

@@ -19,6 +19,9 @@ from dgorl.estimate import (
     TeamCalibration,
     TeamFrameStatus,
     TeamPose,
+    Witness,
+    WorldStatus,
+    WorldVerdict,
     polar_of,
 )
 from dgorl.measurements import WORLD
@@ -90,6 +93,18 @@ class OwnPose(msgspec.Struct, frozen=True):
         """Convert the pose from its JSON form."""
         covariances = _matrix(self.covariance), _matrix(self.tangent_covariance)
         return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps, self.propagated_by)
+
+
+class Verdict(msgspec.Struct, frozen=True):
+    """The verdict on the robot's world pose in the JSON output, with the fields of :class:`dgorl.WorldVerdict`."""
+
+    status: WorldStatus
+    pose: OwnPose | None
+    jumps: int
+    support: dict[Witness, float] = {}
+    objections: tuple[Witness, ...] = ()
+    reason: str = ""
+    resolve_by: str = ""
 
 
 class Clock(msgspec.Struct, frozen=True):
@@ -196,6 +211,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """The seconds from the time of the update until this line was published. The statuses do not allow for them."""
     world_position: Peer | None = None
     """The robot's position among surveyed beacons, while it has no ``team_pose``."""
+    world_verdict: Verdict | None = None
+    """Whether the robot may drive on its world pose. It is null without a world frame, and up to release 0.10.0."""
 
     @property
     def updated(self) -> float:
@@ -289,7 +306,18 @@ def describe_lateness(lateness: float, *, is_overloaded: bool) -> str:
 
 def team_pose_of(estimate: Estimate) -> OwnPose | None:
     """Convert the robot's pose in the team frame to its JSON form."""
-    if (own := estimate.team_pose) is None:
+    return _encode_own_pose(estimate.team_pose)
+
+
+def encode_verdict(verdict: WorldVerdict) -> Verdict:
+    """Convert the verdict on a world pose to its JSON form."""
+    pose = _encode_own_pose(verdict.pose)
+    support = dict(verdict.support)
+    return Verdict(verdict.status, pose, verdict.jumps, support, verdict.objections, verdict.reason, verdict.resolve_by)
+
+
+def _encode_own_pose(own: TeamPose | None) -> OwnPose | None:
+    if own is None:
         return None
     covariances = _upper(own.covariance), _upper(own.tangent_covariance)
     return OwnPose(own.frame, _pose(own.pose), *covariances, own.jumps, own.propagated_by)

@@ -34,6 +34,7 @@ def snapshot(
         "strangers": sorted({*present, *observer.strangers} - set(team.robots)),
         "silent_radios": observer.silent_radios(now),
         "wrong_fixes": {fault.robot: fault.since for fault in observer.wrong_fixes(now)},
+        "stopped": {robot: str(status) for robot, status in observer.stopped(now).items()},
         "stale_team_file": observer.is_file_stale(team.accepted_hashes, now),
         "without_heading": sorted({*team.configuration.tags, *team.configuration.beacons}),
         "nameless": nameless or int(observer.nameless > 0),

@@ -152,7 +152,6 @@ def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
         *describe_late_ranges(summary.get("calibration", ())),
         *((each["what"], each["advice"]) for each in summary.get("diagnosis", ())),
         *((each["what"], each["advice"]) for each in summary.get("no_world_pose", ())),
-        *((each["what"], each["advice"]) for each in summary.get("misplaced_map", ())),
     ]
     return [
         *(f"Fault: {fault['what']}. To fix it, {fault['advice']}." for fault in summary.get("faults", ())),

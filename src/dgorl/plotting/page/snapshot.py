@@ -48,11 +48,13 @@ def snapshot(
     stalled: Iterable[str] = (),
     silent_radios: Iterable[str] = (),
     wrong_fixes: Iterable[str] = (),
+    stopped: Iterable[str] = (),
 ) -> dict[str, Any]:
     """Return everything that the live page shows. ``summary`` is the line of text below the title."""
     incidents = [{"robot": name, "label": "stalled"} for name in stalled]
     incidents += [{"robot": name, "label": "radio fault"} for name in silent_radios]
     incidents += [{"robot": name, "label": "fix fault"} for name in wrong_fixes]
+    incidents += [{"robot": name, "label": "must not drive"} for name in stopped]
     return {
         "title": sanitize(title),
         "summary": sanitize(summary),

@@ -69,7 +69,8 @@ def robot(tmp_path: Path) -> Robot:
         (with_covariance(0.25, 0.0, 0.0, 0.25, 0.0, 0.07), "none"),
         (with_covariance(0.3, 0.25, 0.0, 0.3, 0.0, 0.01), "uncertain"),
         (with_covariance(0.01, 0.0, 0.0, 0.01, 0.0, 0.3), "uncertain"),
-        (withheld(3.0, TeamFrameStatus.FIX_DISPUTED), "none"),
+        # The team may be right, but nobody knows that.
+        (withheld(3.0, TeamFrameStatus.FIX_DISPUTED), "fix_disputed"),
         (withheld(3.0, TeamFrameStatus.INCONSISTENT), "no_pose"),
         ({"team_frame_status": TeamFrameStatus.NOT_LOCATED}, "no_pose"),
     ],

@@ -3,7 +3,7 @@
 const LISTED_EVENTS = 14;
 const BOUND_SIGMAS = 3;
 const LINK_USE_COLORS = { clear: "ink", blocked: "warning", outlier: "bad", unused: "truth" };
-const MEASUREMENT_UNITS = { range: "m", rssi: "dB", bearing: "rad" };
+const MEASUREMENT_UNITS = { range: "m", rssi: "dB", bearing: "rad", fix: "m", map_match: "m" };
 
 /** One row of marks for each kind of event, and a table of the last events before the playhead. */
 class EventChart {
@@ -43,7 +43,7 @@ class InnovationChart {
   }
 
   draw(names, kind = "range") {
-    const own = this.links.filter(({ robots }) => robots.every((robot) => names.includes(robot)));
+    const own = this.links.filter(({ robots }) => robots.every((robot) => names.includes(robot) || robot === "world"));
     const link = own.find((each) => each.kind === kind) ?? own[0];
     const rows = link?.rows ?? [];
     const colors = Object.fromEntries(Object.entries(LINK_USE_COLORS).map(([state, name]) => [state, cssColor(name)]));
