@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from tyro.conf import OmitArgPrefixes, arg
@@ -11,10 +12,12 @@ from tyro.conf import OmitArgPrefixes, arg
 from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, TopicMap, Window
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
+from dgorl.evaluation.floor import NAV2_RADIUS_M
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, select
 from dgorl.logs.truth import read_truth_of
-from dgorl.plotting.page.site_map import SiteMap, read_site_map
+from dgorl.occupancy.files import read_map
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:
@@ -81,6 +84,8 @@ class EstimationOptions:
     json: bool = False
     """Print the summary to stdout as one JSON object."""
     research: OmitArgPrefixes[ResearchOptions] = ResearchOptions()
+    robot_radius: Annotated[float, arg(metavar="METERS")] = NAV2_RADIUS_M
+    """The radius of a robot, for which the report marks the passages of a map that are too narrow."""
 
     def settings(self) -> dict[str, Any]:
         """Return the settings that were given as flags. Raises ConfigurationError if one is malformed."""
@@ -93,13 +98,17 @@ class EstimationOptions:
             changes["neighbourhood"] = _parse_neighborhood(self.neighbourhood)
         return changes
 
-    def read_site_map(self) -> SiteMap | None:
-        """Return the picture of the site, if one was given. Raises DgorlError if it cannot be read."""
+    def read_site_map(self) -> OccupancyMap | None:
+        """Return the map to draw, if one was given. Raises DgorlError for a bad map or radius."""
+        if not 0 <= self.robot_radius < inf:
+            raise ConfigurationError(
+                f"command line: --robot-radius must be 0 or more meters, got {self.robot_radius:g}"
+            )
         if self.site_map is None:
             return None
         if self.no_report and not self.live:
             raise ConfigurationError("command line: nothing would draw --site-map; remove --no-report, or add --live")
-        return read_site_map(self.site_map)
+        return read_map(self.site_map)
 
     def apply_to(self, log: Log) -> Log:
         """Return the log with only the selected measurements and with the selected ground truth."""

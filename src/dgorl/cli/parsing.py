@@ -16,7 +16,7 @@ import tyro
 from tyro.conf import FlagCreatePairsOff, Positional, UseAppendAction, arg
 from tyro.constructors import ConstructorRegistry, PrimitiveConstructorSpec, PrimitiveTypeInfo
 
-from dgorl.io.text import nearest, printable
+from dgorl.io.text import nearest, of_type, printable
 
 T = TypeVar("T")
 
@@ -126,6 +126,41 @@ def _comma_separated(info: PrimitiveTypeInfo) -> PrimitiveConstructorSpec[Any] |
         instance_from_str=read,
         is_instance=lambda value: isinstance(value, tuple) and all(word in choices for word in value),
         str_from_instance=lambda value: [",".join(value)],
+    )
+
+
+@_registry.primitive_rule
+def _points(info: PrimitiveTypeInfo) -> PrimitiveConstructorSpec[Any] | None:
+    """Parse the positions or poses in one argument, such as ``"1,2 -3,4.5"``, or their number if that is allowed."""
+    position = tuple[float, float]
+    metavars: dict[Any, str] = {
+        tuple[position, ...]: '"X,Y ..."',
+        tuple[position | tuple[float, float, float], ...]: '"X,Y[,YAW] ..."',
+        int | tuple[position, ...]: 'N|"X,Y ..."',
+    }
+    metavar = next((text for kind, text in metavars.items() if kind == info.type), None)
+    if metavar is None:
+        return None
+
+    def read(texts: list[str]) -> Any:
+        if int in get_args(info.type) and re.fullmatch(r"-?\d+", texts[0]):
+            return int(texts[0])
+        words = re.sub(r"\s*,\s*", ",", texts[0]).replace(";", " ").split()
+        try:
+            points = tuple(tuple(map(float, word.split(","))) for word in words)
+            return of_type(points, info.type)
+        except (TypeError, ValueError):
+            raise ValueError(f"write {metavar} with numbers in meters, got `{texts[0]}`") from None
+
+    def write(value: Any) -> list[str]:
+        return [str(value) if isinstance(value, int) else " ".join(",".join(map(str, each)) for each in value)]
+
+    return PrimitiveConstructorSpec(
+        nargs=1,
+        metavar=metavar,
+        instance_from_str=read,
+        is_instance=lambda value: isinstance(value, int | tuple),
+        str_from_instance=write,
     )
 
 

@@ -13,6 +13,7 @@ from typing import Any
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
+from dgorl.cli.floor import assess_if_possible, draw_floor
 from dgorl.cli.table import as_sentences, print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.comparison.baselines.estimators import OURS
@@ -31,11 +32,13 @@ from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
+from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment, describe_floor
 from dgorl.evaluation.links import count_recorded, describe_left_out
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import Records, collect
 from dgorl.evaluation.result_folder import (
+    FLOOR_FIGURE,
     REPORT,
     RESULTS,
     TRACE_FILES,
@@ -60,7 +63,7 @@ from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
 from dgorl.plotting.page.html import write_report
-from dgorl.plotting.page.site_map import SiteMap, draw_configured_map
+from dgorl.plotting.page.site_map import draw_site_map
 from dgorl.replay import Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
@@ -102,10 +105,14 @@ class Session:
     """Whether a poor result is a reason to check the log. The simulated log of the demo has no mistakes."""
     span: TimeSpan | None = None
     """The part of the log for which results are wanted, or None for all of it."""
-    site_map: SiteMap | None = None
+    site_map: OccupancyMap | None = None
+    """A map that is drawn and assessed instead of the estimator's."""
     reading_options: tuple[str, ...] = ()
     """The arguments with which another command reads the same data."""
     with_trace: bool = False
+    robot_radius: float = NAV2_RADIUS_M
+    """The radius in meters for which the passages of the map are judged."""
+    is_simulated: bool = False
 
     def configuration(self) -> Configuration:
         """Return the defaults, overridden by the log's settings, then the YAML file, then the command line."""
@@ -120,6 +127,8 @@ def run_session(session: Session, *, as_json: bool) -> None:
     print_summary(summary, console)
     for entry in summary.get("no_world_pose", ()):
         print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
+    if "floor" in summary:
+        print_line(console, " ".join(describe_floor(summary["floor"])))
     _print_diagnosis(summary, session, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
     print_line(console, f"Results: {session.out}")
@@ -236,12 +245,14 @@ def write_html_report(
     folder: Path,
     errors: Console,
     losses: Losses = (),
-    site_map: SiteMap | None = None,
+    site_map: OccupancyMap | None = None,
     used_map: OccupancyMap | None = None,
+    floor: Mapping[str, Any] | None = None,
 ) -> None:
     """Write report.html into the folder. Without Bokeh, print how to install it."""
+    picture = None if site_map is None else draw_site_map(site_map)
     try:
-        write_report(records, summary, folder / REPORT, losses, site_map, used_map)
+        write_report(records, summary, folder / REPORT, losses, picture, used_map, floor)
     except MissingExtraError as error:
         print_line(errors, str(error))
 
@@ -292,21 +303,33 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         if (session.site_map or configuration.site_map) and not has_world_frame(records):
             print_line(errors, UNUSED_SITE_MAP)
         with show_activity("writing results", errors):
+            floor_map = session.site_map or site_map_of(configuration)
+            hints = errors if session.with_report else None
+            floor = assess_if_possible(records, floor_map, shown_log, session.robot_radius, hints)
+            about |= {"floor": floor.summarize()} if floor else {}
             summary = output.write(
                 records, configuration, about, folder, count_recorded(shown_log.measurements), session.log.settings()
             )
             if session.with_report:
-                figures = draw_figures(records, configuration, folder, errors)
-                shown_summary = {**summary, "title": session.title, "obstacles": session.obstacles}
-                write_html_report(
-                    records,
-                    shown_summary,
-                    folder,
-                    errors,
-                    site_map=session.site_map,
-                    used_map=site_map_of(configuration),
-                )
+                figures = _write_report(session, records, configuration, summary, floor, folder, errors)
     return summary, [session.out / figure.relative_to(folder) for figure in figures]
+
+
+def _write_report(
+    session: Session,
+    records: Records,
+    configuration: Configuration,
+    summary: Mapping[str, Any],
+    floor: FloorAssessment | None,
+    folder: Path,
+    errors: Console,
+) -> list[Path]:
+    """Write the figures and report.html, and return the paths of the figures."""
+    figures = draw_figures(records, configuration, folder, errors)
+    section = draw_floor(floor, configuration, folder, is_simulated=session.is_simulated)
+    shown = {**summary, "title": session.title, "obstacles": session.obstacles}
+    write_html_report(records, shown, folder, errors, (), session.site_map, site_map_of(configuration), section)
+    return [folder / FLOOR_FIGURE, *figures] if section else figures
 
 
 def _describe_run(session: Session, log: Log, configuration: Configuration, ticks: Replay) -> dict[str, Any]:
@@ -372,8 +395,9 @@ def _with_live_view(ticks: Replay, session: Session) -> AbstractContextManager[I
 
     anchors = {name: at for name, at in session.configuration().beacons.items() if at is not None}
     robots = session.log.robots or session.log.tags
-    site_map = session.site_map or draw_configured_map(session.configuration())
-    return serve_replay(ticks, session.log.path.name, robots, session.live, anchors, site_map)
+    site_map = session.site_map or site_map_of(session.configuration())
+    picture = None if site_map is None else draw_site_map(site_map)
+    return serve_replay(ticks, session.log.path.name, robots, session.live, anchors, picture)
 
 
 def _with_progress(ticks: Iterable[Tick], count: int, errors: Console) -> Iterator[Tick]:

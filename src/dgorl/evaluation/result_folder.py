@@ -23,6 +23,7 @@ _TABLE_HEADERS = {
     "links.csv": output.LINKS_HEADER,
     "team_frame.csv": output.TEAM_FRAME_HEADER,
 }
+FLOOR_FIGURE = "figures/floor.png"
 _AGENT_SUFFIXES = ("key", "journal", "journal-mark", "jsonl", "log")
 _RELEASE_WITHOUT_MANIFEST = "0.1.0"
 """The results of a later release lack their manifest only if they were copied, so they may have been edited."""
@@ -35,7 +36,7 @@ def planned_files(egos: Iterable[str], members: Iterable[str], *, with_report: b
     """Return the relative paths that a run with these ego robots and team members (robots and beacons) may write."""
     files, peers = ["summary.json", *_TABLE_HEADERS], [*members, WORLD]
     if with_report:
-        files += [REPORT, "figures/trajectories.png", "figures/calibration.png"]
+        files += [REPORT, FLOOR_FIGURE, "figures/trajectories.png", "figures/calibration.png"]
     for ego in egos:
         files += [f"figures/error_{ego}.png"] if with_report else []
         if ego != WORLD:

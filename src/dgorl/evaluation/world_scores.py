@@ -14,7 +14,7 @@ from dgorl.measurements import WORLD
 
 def score_world_poses(records: Records) -> dict[str, Any]:
     """Return the summary's entry ``world``, or no entry if no robot was ever located in the world frame."""
-    robots = {ego: _record_of(records, ego) for ego in records.egos if ego != WORLD}
+    robots = {ego: record_world_poses(records, ego) for ego in records.egos if ego != WORLD}
     if not any(record.located.any() for record in robots.values()):
         return {}
     each = {name: figures([record]) for name, record in robots.items()}
@@ -32,7 +32,7 @@ def find_lone_truth(records: Records) -> list[str]:
     ]
 
 
-def _record_of(records: Records, ego: str) -> PairRecord:
+def record_world_poses(records: Records, ego: str) -> PairRecord:
     """Return a robot's world poses, and its position alone in the updates that lack the heading."""
     known = {}
     if (positions := records.world_positions.get(ego)) is not None:

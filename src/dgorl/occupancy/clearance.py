@@ -59,6 +59,11 @@ class Clearance:
         distances, _ = self._tree.query(positions)
         return np.where(self.is_free[self.locate(positions)], np.maximum(distances - self.half_diagonal, 0.0), 0.0)
 
+    def find_nearest_obstacles(self, positions: Array) -> Array:
+        """Return the center (N, 2) of the nearest cell that is not free, for each free position (N, 2)."""
+        _, nearest = self._tree.query(positions)
+        return np.asarray(self._tree.data[nearest])
+
     def of_cells(self, largest: float) -> NDArray[np.float32]:
         """Return the clearance of each cell's center, but at most ``largest`` meters."""
         transform = load_scipy("ndimage").distance_transform_edt

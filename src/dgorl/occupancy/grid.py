@@ -127,18 +127,32 @@ class OccupancyMap:
         """Return the column and the row (..., 2) of world positions, in cells from the grid's corner."""
         return se2.transform(se2.inverse(np.array(self.origin)), positions) / self.resolution
 
-    def contains(self, positions: se2.Array) -> NDArray[np.bool_]:
-        """Return which world positions (N, 2) lie on the grid."""
-        at = self.to_grid(positions)
-        return np.asarray(((at >= 0) & (at < self.shape[::-1])).all(axis=1))
-
     def are_free(self, positions: se2.Array) -> NDArray[np.bool_]:
         """Return which world positions (N, 2) lie in a free cell of the grid."""
+        return np.asarray(self.states_at(positions) == FREE)
+
+    def states_at(self, positions: se2.Array) -> Cells:
+        """Return the states at world positions (N, 2). The outside is unknown."""
         is_inside = self.contains(positions)
         columns, rows = self.to_grid(positions[is_inside]).astype(int).T
-        is_free = np.zeros(len(positions), bool)
-        is_free[is_inside] = self.cells()[rows, columns] == FREE
-        return is_free
+        states = np.full(len(positions), UNKNOWN, np.uint8)
+        states[is_inside] = self.cells()[rows, columns]
+        return states
+
+    def contains(self, positions: ArrayLike) -> NDArray[np.bool_]:
+        """Return which world positions (..., 2) lie on the grid."""
+        at = self.to_grid(positions)
+        return np.asarray(((at >= 0) & (at < self.shape[::-1])).all(axis=-1))
+
+    def describe_outside(self, position: ArrayLike) -> str:
+        """Return the error message for a world position that does not lie on the grid."""
+        height, width = self.resolution * np.array(self.shape)
+        corners = se2.transform(self.origin, [(0, 0), (width, 0), (0, height), (width, height)])
+        spans = (
+            f"{axis} from {values.min():g} to {values.max():g}" for axis, values in zip("xy", corners.T, strict=True)
+        )
+        x, y = np.asarray(position).tolist()
+        return f"({x:g}, {y:g}) lies outside the map, which has {' and '.join(spans)}; give meters in the map's frame"
 
     @property
     def stored_bytes(self) -> int:

@@ -3,7 +3,7 @@
 ``scenario`` defines the parameters, and ``recording.simulate`` turns them into a log. The true motion comes from
 ``world`` (the paper's motion model) or ``routes``. ``odometry``, ``gyro``, ``sensors`` and ``links`` generate the
 measurements, which ``racks`` obstruct. ``people`` walk about with tags. ``closed_loop`` simulates robots that steer by
-their own estimates.
+their own estimates. ``floors`` replaces the routes and the racks by an occupancy map.
 """
 
 import warnings

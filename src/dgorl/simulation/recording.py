@@ -18,6 +18,8 @@ from dgorl.measurements import Height, Measurement, Movement, Range, Start
 from dgorl.se2 import Array, wrap
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.fixes import simulate_fixes
+from dgorl.simulation.floors.floor import Floor
+from dgorl.simulation.floors.walls import Walls
 from dgorl.simulation.gyro import yaw_rates
 from dgorl.simulation.links import radio_of
 from dgorl.simulation.odometry import odometry
@@ -53,16 +55,18 @@ def record_motion(scenario: Scenario, team: Trajectories) -> Log:
         measurements += odometry(scenario, robot, team.twists[:, k], stamps)
         measurements += yaw_rates(scenario, robot, team.turns[:, k], stamps) if scenario.gyro else ()
         measurements += simulate_fixes(scenario, robot, team.poses[:, k], stamps)
+    walls = None if team.floor is None else team.floor.walls
+    beacons = scenario.places if team.floor is None else team.floor.anchors
     for (i, a), (j, b) in combinations(enumerate(scenario.names), 2):
         measurements += scalar_measurements(
-            scenario, a, b, team.poses[1:, [i, j]], team.heights[1:, [i, j]], stamps[1:]
+            scenario, a, b, team.poses[1:, [i, j]], team.heights[1:, [i, j]], stamps[1:], walls
         )
         measurements += relative_poses(scenario, a, b, team.poses[1:, [i, j]], stamps[1:])
     measurements += _heights(scenario, team, stamps)
     truth = {name: np.column_stack([stamps, team.poses[:, k]]) for k, name in enumerate(scenario.names)}
-    for beacon, position in scenario.places.items():
+    for beacon, position in beacons.items():
         truth[beacon] = stationary_truth(position, 0.0, float(stamps[-1]))
-        measurements += _beacon_measurements(scenario, beacon, team, stamps[1:])
+        measurements += _beacon_measurements(scenario, beacon, position, team, stamps[1:], walls)
     for tag in scenario.tags:
         path = wander(team.poses, scenario.period, scenario.walking_speed, scenario.generator(f"walk {tag}"))
         truth[tag] = np.column_stack([stamps, path])
@@ -72,7 +76,7 @@ def record_motion(scenario: Scenario, team: Trajectories) -> Log:
         measurements = [m for m in measurements if _are_on(off, robots_of(m), *_span(m))]
     starts = {name: _known_start(scenario, name, team.poses[0, k]) for k, name in enumerate(scenario.names)}
     name = Path(f"simulation-{scenario.seed}")
-    log = Log(name, scenario.names, in_order(measurements), truth, starts, _configuration(scenario), {})
+    log = Log(name, scenario.names, in_order(measurements), truth, starts, _configuration(scenario, team.floor), {})
     if not scenario.terrain:
         return log
     land = Landscape(scenario)
@@ -89,15 +93,22 @@ def _are_on(off: Mapping[str, list[tuple[float, float]]], robots: tuple[str, ...
     return all(end <= since or until <= start for name in robots for since, until in off.get(name, ()))
 
 
-def _beacon_measurements(scenario: Scenario, beacon: str, team: Trajectories, stamps: Array) -> Iterator[Measurement]:
+def _beacon_measurements(
+    scenario: Scenario,
+    beacon: str,
+    position: tuple[float, float],
+    team: Trajectories,
+    stamps: Array,
+    walls: Walls | None,
+) -> Iterator[Measurement]:
     """Yield the measurements that the robots take of a beacon on the ground. The beacon measures nothing."""
-    beacon_poses = np.tile([*scenario.places[beacon], 0.0], (len(stamps), 1))
+    beacon_poses = np.tile([*position, 0.0], (len(stamps), 1))
     for k, name in enumerate(scenario.names):
         poses = np.stack([team.poses[1:, k], beacon_poses], axis=1)
         heights = np.stack([team.heights[1:, k], np.zeros(len(stamps))], axis=1)
-        for measurement in scalar_measurements(scenario, name, beacon, poses, heights, stamps):
+        for measurement in scalar_measurements(scenario, name, beacon, poses, heights, stamps, walls):
             if isinstance(measurement, Range):
-                yield attribute_to_robot(measurement, scenario.places)
+                yield attribute_to_robot(measurement, (beacon,))
             elif robots_of(measurement)[0] == name:
                 yield measurement
 
@@ -124,17 +135,21 @@ def _exact_calibration(scenario: Scenario) -> dict[str, Any]:
     return {"motion": {"linear_scale": 1.0, "angular_scale": 1.0}, **offsets} if offsets and not any(errors) else {}
 
 
-def _configuration(scenario: Scenario) -> dict[str, Any]:
+def _configuration(scenario: Scenario, floor: Floor | None) -> dict[str, Any]:
     """Return the settings that the log declares about its sensors."""
     mounts = {name: [*position, 0.0] for name, position in scenario.mounts.items()}
     places = {name: list(position) if scenario.surveyed else None for name, position in scenario.places.items()}
+    if floor is not None:
+        places |= {name: list(position) for name, position in floor.anchors.items()}
     declared: dict[str, Any] = {"antennas": {"default": mounts}} if mounts else {}
     declared |= {"beacons": places} if places else {}
     types = dict[str, str | None]({"default": scenario.odometry_model} if scenario.declare_odometry else {})
     types |= dict.fromkeys(scenario.tags, "none")
     declared |= {"odometry": types} if types else {}
     declared |= _exact_calibration(scenario)
-    if scenario.declare_map:
+    if floor is not None:
+        declared["site_map"] = floor.site_map
+    elif scenario.declare_map:
         declared["site_map"] = map_racks(scenario)
     if scenario.route == "road" and (top_speed := ROAD_SPEED_MARGIN * scenario.speed) > Motion.maximum_speed:
         declared["motion"] = {**declared.get("motion", {}), "maximum_speed": top_speed}

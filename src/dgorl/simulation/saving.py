@@ -15,7 +15,7 @@ from dgorl.errors import OutputError
 from dgorl.io.output_files import CHOOSE_ANOTHER, check_output, output_folder, own_files, unused_path
 from dgorl.logs.log import Log
 from dgorl.logs.writer import FILES, write_folder
-from dgorl.occupancy.files import MAP_FILES, write_map
+from dgorl.occupancy.files import MAP_FILES, list_map_files, write_map
 from dgorl.occupancy.grid import OccupancyMap
 
 SIMULATED = "Simulated by dgorl, which may replace this log with another."
@@ -27,8 +27,12 @@ _SIMULATED_TEAM = re.compile(r"robots: \[r1,\s+r2(,\s+r\d+)*\]\nstart:\n.*^start
 """Matches the team.yaml of simulated logs from releases that did not mark them with a comment."""
 
 
-def check_replaceable(folder: Path) -> None:
-    """Raise OutputError if :func:`save_simulated` would refuse to write to ``folder``. Nothing is written."""
+def check_replaceable(folder: Path, floor: Path | None = None) -> None:
+    """Raise OutputError if a log must not be saved in ``folder``, or would displace the map ``floor``."""
+    displaced = {os.path.realpath(folder / name) for name in MAP_FILES}
+    for file in () if floor is None else list_map_files(floor):
+        if os.path.realpath(file) in displaced:
+            raise OutputError(f"{file}: the simulated log would replace this file of the floor; {CHOOSE_ANOTHER}")
     _files_to_move_aside(folder, ())
 
 
@@ -69,12 +73,13 @@ def _files_to_move_aside(folder: Path, kept: Collection[str]) -> list[str]:
         raise OutputError(f"{folder}: this folder holds other files and no simulated log; {CHOOSE_ANOTHER}")
     if own_files(folder, _OUTPUT_NAME).keys() >= set(present):
         return []
-    if not _looks_simulated(folder):
+    if not looks_simulated(folder):
         raise OutputError(f"{folder}: this folder holds a log that was not simulated; {CHOOSE_ANOTHER}")
     return present
 
 
-def _looks_simulated(folder: Path) -> bool:
+def looks_simulated(folder: Path) -> bool:
+    """Return whether a path is a log folder that the simulator of any release wrote."""
     team = folder / "team.yaml"
     text = team.read_text(encoding="utf-8", errors="replace") if team.is_file() else ""
     return SIMULATED in text or (_SIMULATED_TEAM.match(text) is not None and (folder / "groundtruth.csv").is_file())

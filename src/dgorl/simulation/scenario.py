@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from dataclasses import dataclass, fields
 from math import pi, radians
@@ -14,10 +15,14 @@ from dgorl.errors import ConfigurationError
 from dgorl.io import size_limits
 from dgorl.io.text import nearest
 from dgorl.measurements import LONGEST
+from dgorl.simulation.floors.walls import WallKind
 
 Motion = Literal["random-walk", "formation", "straight", "static"]
 Route = Literal["none", "warehouse", "convoy", "formation", "mowing", "shift", "road", "lanes"]
 Sensor = Literal["rssi", "range", "bearing", "pose"]
+Positions = tuple[tuple[float, float], ...]
+Docks = tuple[tuple[float, float] | tuple[float, float, float], ...]
+Anchors = int | Positions
 
 RSSI_AT_1M_DBM = -40.0
 """Expected RSSI at a distance of one meter, in dBm."""
@@ -45,7 +50,7 @@ _PREREQUISITES = {
     "rack_excess": "racks",
     "rack_reach": "racks",
     "rack_spread": "racks",
-    "declare_map": "racks",
+    **dict.fromkeys(("walls", "robot_radius", "anchors", "docks", "goals"), "floor"),
     "switched_off": "break_time",
     "breaks": "break_time",
     "range_slow_distance": "range_slow_sigma",
@@ -56,6 +61,14 @@ _PREREQUISITES = {
     ),
 }
 """Maps a scenario parameter to the parameter that must also be set for it to have any effect."""
+_NOT_ON_A_FLOOR = {
+    **dict.fromkeys(
+        ("route", "motion", "area", "racks", "terrain"), "the map gives the site, and the robots run errands"
+    ),
+    **dict.fromkeys(("teleport", "stall", "people"), "the path would then lead through walls"),
+    "beacons": "a floor has anchors instead",
+}
+"""Maps a scenario parameter to the reason for which a floor excludes it."""
 _FRACTIONS = ("reciprocity", "nlos", "gyro_dropouts", "fading", "racks", "rack_reach")
 _ROUTES_IN_AISLES = ("warehouse", "shift")
 _MAY_BE_ZERO = (
@@ -220,10 +233,30 @@ class Scenario:
     """Standard deviation of a rack's excess from place to place, in meters. Measured racks have 0.4 around 0.24."""
     declare_map: bool = False
     """Whether the log gives the estimator the occupancy map of its racks, as the setting `site_map`."""
+    floor: str | None = None
+    """Run errands on this Nav2 map, which the log gives to the estimator. `office` names one that comes with DGORL."""
+    walls: WallKind = "light"
+    """Whether the floor's obstacles lengthen and weaken ranges like racks and partitions, or like masonry."""
+    robot_radius: float = 0.22
+    """The distance that a robot's center keeps from the floor's obstacles, in meters."""
+    anchors: Anchors = 0
+    """The number of surveyed anchors, which are spread along the floor's walls, or their positions as in "1,1 29,1".
+
+    They are named a1 to aN.
+    """
+    docks: Docks = ()
+    """Where r1, r2 and so on start on the floor, each as X,Y or X,Y,YAW. The other robots start at random places."""
+    goals: Positions = ()
+    """The places on the floor between which the robots run errands, as in "3,2 25,16". By default, they are random."""
 
     def __post_init__(self) -> None:
-        typed(Scenario, vars(self))
+        if isinstance(self.floor, os.PathLike):
+            object.__setattr__(self, "floor", os.fspath(self.floor))
+        converted = typed(Scenario, vars(self))
+        for name in ("anchors", "docks", "goals"):  # They may have come as lists.
+            object.__setattr__(self, name, converted[name])
         self._check_values()
+        self._check_floor()
         self._check_size()
         self._check_combinations()
         self._check_shift()
@@ -251,18 +284,30 @@ class Scenario:
             _require(value <= 1e9, name, "at most 1e9", value)
         _require(self.period <= LONGEST, "period", f"at most {LONGEST:g} s", self.period)
 
+    def _check_floor(self) -> None:
+        if self.floor is None:
+            return
+        for name, reason in _NOT_ON_A_FLOOR.items():
+            if getattr(self, name) != getattr(Scenario, name):
+                raise ConfigurationError(f"{name} cannot be combined with floor, because {reason}. Leave {name} out.")
+        _require(self.anchor_count >= 0, "anchors", "0 or more", self.anchors)
+        _require(len(self.docks) <= self.robots, "docks", f"at most {self.robots}, one for each robot", len(self.docks))
+        _require(self.speed >= 1e-3, "speed", "at least 0.001 m/s on a floor", self.speed)
+        _require(self.robot_radius <= 100, "robot_radius", "at most 100 m", self.robot_radius)
+
     def _check_size(self) -> None:
         """Refuse a scenario that would exhaust time or memory, before anything is allocated."""
         size_limits.ROBOTS.check(self.robots, "robots", "simulate fewer robots")
         size_limits.ROBOTS.check(self.robots + self.people, "people", "simulate fewer people")
         size_limits.BEACONS.check(self.beacons, "beacons", "simulate fewer beacons")
+        size_limits.BEACONS.check(self.anchor_count, "anchors", "simulate fewer anchors")
         size_limits.SIMULATION_STEPS.check(self.steps, "steps", "simulate fewer steps")
         remedy = "reduce the steps, robots, beacons, antennas, sensors or gyro rate"
         size_limits.SIMULATION_MEASUREMENTS.check(self._expected_measurements(), "scenario", remedy)
         if self.terrain:
             side = (self.area / self.terrain_length + 2) * CELLS_PER_TERRAIN_LENGTH + 1
             size_limits.TERRAIN_CELLS.check(side * side, "terrain", "reduce area or increase terrain_length")
-        if self.route != "none":
+        if self.has_route:
             length = self.duration * self.speed + self.robots * self.spacing
             ROUTE_LENGTH_M.check(length, "route", "reduce the steps, speed or spacing")
         if self.racks:
@@ -270,9 +315,9 @@ class Scenario:
 
     def _expected_measurements(self) -> float:
         """Estimate the number of measurements from the fraction of the area that one radio covers."""
-        is_spread_out = self.route in ("none", *_ROUTES_IN_AISLES) and self.motion != "formation"
+        is_spread_out = self.route in ("none", *_ROUTES_IN_AISLES) and self.motion != "formation" and self.floor is None
         coverage = min(pi * min(self.comm_range / self.area, 1.0) ** 2, 1.0) if is_spread_out else 1.0
-        links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons + self.people)
+        links = coverage * self.robots * ((self.robots - 1) / 2 + self.beacons + self.anchor_count + self.people)
         per_link = {"rssi": 2, "range": self.antennas**2, "bearing": 2, "pose": 1}
         per_robot = 1 + len(self.fixes) + self.terrain + self.gyro * self.gyro_rate * self.period
         return self.steps * (
@@ -283,6 +328,8 @@ class Scenario:
         for name, needed in _PREREQUISITES.items():
             if getattr(self, name) != getattr(Scenario, name) and getattr(self, needed) == getattr(Scenario, needed):
                 raise ConfigurationError(f"{name} has no effect without {needed}. Set {needed}, or leave {name} out.")
+        if self.declare_map and not self.racks and self.floor is None:
+            raise ConfigurationError("declare_map has no effect without racks. Set racks, or leave declare_map out.")
         if self.declare_odometry and self.odometry_model is None:
             raise ConfigurationError("declare_odometry has no effect without odometry_type or route. Set one of them.")
         if self.people and "range" not in self.sensors:
@@ -300,7 +347,7 @@ class Scenario:
             if self.route in _ROUTES_IN_AISLES:
                 expected = f"at least {2 * self.spacing:g} m, to hold two aisles"
                 _require(self.area >= 2 * self.spacing, "area", expected, self.area)
-        elif self.motion in ("random-walk", "formation"):
+        elif self.floor is None and self.motion in ("random-walk", "formation"):
             expected = f"at least {4 * self.margin:g} m, so that the robots have room to turn at the border"
             _require(self.area >= 4 * self.margin, "area", expected, self.area)
 
@@ -334,6 +381,16 @@ class Scenario:
         return self.steps * self.period
 
     @property
+    def has_route(self) -> bool:
+        """Whether the robots drive a realistic route or errands on a floor, instead of the paper's motion."""
+        return self.route != "none" or self.floor is not None
+
+    @property
+    def anchor_count(self) -> int:
+        """The number of anchors on the floor."""
+        return len(self.anchors) if isinstance(self.anchors, tuple) else self.anchors
+
+    @property
     def aisles(self) -> int:
         """The number of warehouse aisles in each direction."""
         return int(min(self.area / self.spacing, 1e6))
@@ -357,7 +414,7 @@ class Scenario:
         """The odometry type that is simulated, or None for the paper's noise model."""
         if self.odometry_type != "auto":
             return self.odometry_type
-        return None if self.route == "none" else "differential"
+        return "differential" if self.has_route else None
 
     @property
     def odometry_sigma(self) -> tuple[float, float, float]:

@@ -10,13 +10,14 @@ import numpy as np
 from dgorl import se2
 from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
+from dgorl.simulation.floors.walls import Walls
 from dgorl.simulation.links import nlos_errors, range_bias, range_noise, reach, rssi
 from dgorl.simulation.people import body_excess
 from dgorl.simulation.scenario import Scenario
 
 
 def scalar_measurements(
-    scenario: Scenario, a: str, b: str, poses: Array, heights: Array, stamps: Array
+    scenario: Scenario, a: str, b: str, poses: Array, heights: Array, stamps: Array, walls: Walls | None = None
 ) -> Iterator[Scalar]:
     """Yield the RSSI, range and bearing measurements between ``a`` and ``b`` while they are within ``comm_range``.
 
@@ -31,7 +32,13 @@ def scalar_measurements(
     if not len(in_range):  # This is true for most pairs of a large team.
         return
     excess, attenuation = nlos_errors(scenario, pair, ends)
-    in_reach = np.flatnonzero(distance <= reach(scenario, ends))
+    reaches = reach(scenario, ends)
+    if walls is not None:
+        behind = walls.obstruct(poses[in_range, 0, :2], poses[in_range, 1, :2])
+        excess[in_range] += behind.excess_m
+        attenuation[in_range] += behind.loss_db
+        reaches[in_range] = behind.shorten(scenario.comm_range)
+    in_reach = np.flatnonzero(distance <= reaches)
     if "rssi" in scenario.sensors:
         dbm = rssi(scenario, a, b, ends) - attenuation[:, None]
         for k in in_reach:

@@ -9,14 +9,17 @@ one random walk. Straight motion ignores the border.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass
-from math import floor, hypot, inf
+from functools import partial
+from math import hypot, inf
 
 import numpy as np
 
 from dgorl import se2
 from dgorl.errors import ConfigurationError
 from dgorl.se2 import Array, wrap
+from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.odometry import ERRORS
 from dgorl.simulation.routes import route_poses
 from dgorl.simulation.scenario import Scenario
@@ -44,11 +47,15 @@ class Trajectories:
     """True heights above the ground (steps + 1, N), in meters."""
     turns: Array
     """True heading change in each step (steps, N), in radians. It excludes kidnapping, which no gyro notices."""
+    floor: Floor | None = None
+    """The floor on which the robots drive, if the scenario has one."""
 
 
 def move(scenario: Scenario) -> Trajectories:
     """Simulate the motion of the whole team."""
-    poses, twists, turns = _walk(scenario) if scenario.route == "none" else _drive_route(scenario)
+    floor = None if scenario.floor is None else Floor(scenario)
+    route = partial(route_poses, scenario) if floor is None else floor.poses
+    poses, twists, turns = _drive_route(scenario, route) if scenario.has_route else _walk(scenario)
     if (stall := scenario.stalled()) is not None:
         # The robot does not know that it has stood, so it drives the rest of its path from where it gets free.
         first, last = (
@@ -57,13 +64,14 @@ def move(scenario: Scenario) -> Trajectories:
         own = poses[:, robot := scenario.names.index(stall.robot)]
         own[last:] = se2.compose(own[first], se2.between(own[last], own[last:]))
         own[first:last], turns[first:last, robot] = own[first], 0.0
-    return Trajectories(poses, twists, _heights(scenario), turns)
+    return Trajectories(poses, twists, _heights(scenario), turns, floor)
 
 
 def _walk(scenario: Scenario) -> tuple[Array, Array, Array]:
     """Simulate the paper's motion model. Return the true poses, the reported twists and the true turn of each step."""
     lag = min(scenario.wheel_lag / scenario.period, scenario.steps)
-    whole, part = floor(lag), lag - floor(lag)
+    whole = int(lag)
+    part = lag - whole
     stationary = np.zeros((scenario.robots, 2))
     pending = deque([stationary] * (whole + 1), maxlen=whole + 1)
     random = scenario.generator("commands")
@@ -86,13 +94,13 @@ def _walk(scenario: Scenario) -> tuple[Array, Array, Array]:
     return np.array(poses), np.insert(np.array(twists), 1, 0.0, axis=-1), np.array(turns)
 
 
-def _drive_route(scenario: Scenario) -> tuple[Array, Array, Array]:
+def _drive_route(scenario: Scenario, route: Callable[[Array], Array]) -> tuple[Array, Array, Array]:
     """Simulate a realistic route. Return the true poses, the reported twists and the true turn of each step."""
     # The robots start at a step boundary, so that turns on the spot and straight legs fill whole steps.
     parked_steps = np.ceil(scenario.parked / scenario.period)
     times = (np.arange(scenario.steps + 1) - parked_steps) * scenario.period
-    poses = route_poses(scenario, np.maximum(times - scenario.wheel_lag, 0.0))
-    commanded = route_poses(scenario, np.maximum(times, 0.0)) if scenario.wheel_lag else poses
+    poses = route(np.maximum(times - scenario.wheel_lag, 0.0))
+    commanded = route(np.maximum(times, 0.0)) if scenario.wheel_lag else poses
     twists = se2.log(se2.between(commanded[:-1], commanded[1:])) / (scenario.period * scenario.wheel_scale)
     twists[np.abs(twists) < 1e-9] = 0.0
     turns = wrap(np.diff(poses[:, :, 2], axis=0))

@@ -2,20 +2,26 @@
 
 Examples:
   dgorl demo
+  dgorl demo --floor hall.yaml --anchors 4
   dgorl demo --paper
   dgorl demo --log logs/lab
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from pathlib import Path
 
-from dgorl.cli.commands.simulate import write_simulated
+from tyro.conf import OmitArgPrefixes
+
+from dgorl.cli.commands.simulate import simulate_for, write_simulated
+from dgorl.cli.floor_options import FloorOptions
 from dgorl.cli.parsing import Folder, LogPath, OutFolder, TopicMap
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
 from dgorl.errors import ConfigurationError
+from dgorl.io.text import counted
 from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
@@ -59,16 +65,23 @@ class Options:
     """Print the summary to stdout as one JSON object."""
     paper: bool = False
     """Simulate the paper's team instead, which has RSSI and known initial poses."""
+    building: OmitArgPrefixes[FloorOptions] = field(default_factory=FloorOptions)
 
 
 def main(options: Options) -> None:
     """Simulate a team unless a log is given, and then continue like ``dgorl run``."""
     if options.paper and options.log is not None:
         raise ConfigurationError("--paper and --log both select the log. Pass only one of them.")
+    on_floor = options.building.to_scenario(options.seed)
+    if on_floor is not None and (options.paper or options.log is not None):
+        raise ConfigurationError("--floor simulates its own log. Leave out --paper and --log.")
     if options.out is not None:
         out = check_outside_logs(options.out, options.log)
     else:
         out = DEFAULT_PARENT / "demo" if options.log is None else default_folder(options.log)
+    if on_floor is not None:
+        _try_floor(on_floor, out, options)
+        return
     if options.log is not None:
         log = read(options.log, options.map, options.msgs, options.landmarks)
     else:
@@ -90,3 +103,24 @@ def main(options: Options) -> None:
     run_session(session, as_json=options.json)
     if options.log is None:
         write_simulated(log, log.path, replace(WAREHOUSE, seed=options.seed))
+
+
+def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
+    log = replace(simulate_for(out / "log", scenario), path=out / "log")
+    aids = ["one lidar"] if "map" in scenario.fixes else []
+    aids += [counted(scenario.anchor_count, "anchor")] if scenario.anchors else []
+    session = Session(
+        log,
+        config=None,
+        changes={},
+        initial="unknown",
+        egos=(),
+        out=out,
+        with_report=not options.no_report,
+        title=f"Simulation of {Path(str(scenario.floor)).stem} with {' and '.join(aids)}, and {scenario.walls} walls",
+        may_have_mistakes=False,
+        robot_radius=scenario.robot_radius,
+        is_simulated=True,
+    )
+    run_session(session, as_json=options.json)
+    write_simulated(log, log.path, scenario)

@@ -20,6 +20,7 @@ from typing import Any
 from rich.console import Console
 
 from dgorl.cli.fleet_options import Options, check_at_least, parse_events, parse_faults, parse_robot_values
+from dgorl.cli.floor import assess_if_possible, draw_floor
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs
 from dgorl.cli.session import (
@@ -46,10 +47,11 @@ from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.logs.log import Log, attribute_to_robot
 from dgorl.measurements import Range, Rssi, known_at
-from dgorl.plotting.page.site_map import SiteMap
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.replay import known_starts
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
+from dgorl.simulation.saving import looks_simulated
 
 Reports = Mapping[str, Sequence[Report]]
 
@@ -182,12 +184,21 @@ def _start_live_view(fleet: Fleet, options: Options, stack: ExitStack) -> None:
 
 
 def _write_results(
-    options: Options, fleet: Fleet, reports: Reports, checks: results.Checks, errors: Console, site_map: SiteMap | None
+    options: Options,
+    fleet: Fleet,
+    reports: Reports,
+    checks: results.Checks,
+    errors: Console,
+    site_map: OccupancyMap | None,
 ) -> dict[str, Any]:
     """Write the result folder, including the agents' files, and return the summary."""
     records = results.records_of(fleet, reports)
     about = describe_input(fleet.log, fleet.configuration, options.initial)
     about |= {"traffic": results.traffic_of(fleet, reports), "checks": results.as_summary(checks)}
+    floor_map = site_map or site_map_of(fleet.configuration)
+    hints = None if options.no_report else errors
+    floor = assess_if_possible(records, floor_map, fleet.log, options.robot_radius, hints)
+    about |= {"floor": floor.summarize()} if floor else {}
     with output_folder(options.out, RESULTS, earlier=unrecorded_results) as folder:
         summary = output.write(records, fleet.configuration, about, folder, base=fleet.log.settings())
         final = json.dumps(results.final_of(fleet, checks), ensure_ascii=False, allow_nan=False)
@@ -198,6 +209,7 @@ def _write_results(
                 draw_figures(
                     dataclasses.replace(aligned, calibrations=records.calibrations), fleet.configuration, folder, errors
                 )
+            is_simulated = options.simulate or looks_simulated(fleet.log.path)
             write_html_report(
                 records,
                 summary,
@@ -206,6 +218,7 @@ def _write_results(
                 results.losses_of(fleet, reports),
                 site_map,
                 site_map_of(fleet.configuration),
+                draw_floor(floor, fleet.configuration, folder, is_simulated=is_simulated),
             )
         _copy_agent_files(fleet.folder, folder / "live")
     return summary

@@ -24,6 +24,7 @@ from dgorl.comparison.baselines.estimators import NAMES, OURS
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
 from dgorl.logs.time_span import find_span
+from dgorl.simulation.saving import looks_simulated
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -99,6 +100,8 @@ def main(options: Options) -> None:
         site_map=site_map,
         reading_options=_list_reading_options(options),
         with_trace=options.trace,
+        robot_radius=options.robot_radius,
+        is_simulated=looks_simulated(log.path),
     )
     run_session(session, as_json=options.json)
 

@@ -4,6 +4,7 @@ Examples:
   dgorl simulate -o logs/five
   dgorl simulate --robots 4 --sensors range,bearing --seed 1 -o logs/four
   dgorl simulate --route convoy --sensors range --gyro --parked 3 -o logs/convoy
+  dgorl simulate --floor hall.yaml --anchors 4 --sensors range --gyro --steps 600 -o logs/hall
 """
 
 from __future__ import annotations
@@ -14,9 +15,10 @@ from typing import Annotated
 
 from tyro.conf import OmitArgPrefixes, arg
 
-from dgorl.cli.terminal import describe_team, print_line, terminal
+from dgorl.cli.terminal import describe_team, print_line, show_activity, terminal
 from dgorl.io.text import json_line, printable
 from dgorl.logs.log import Log
+from dgorl.simulation.floors.files import find_floor
 from dgorl.simulation.racks import map_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import SIMULATED, check_replaceable, save_simulated
@@ -38,8 +40,7 @@ class Options:
 
 def main(options: Options) -> None:
     """Simulate the scenario and write its log."""
-    check_replaceable(options.out)
-    log = simulate(options.scenario)
+    log = simulate_for(options.out, options.scenario)
     write_simulated(log, options.out, options.scenario)
     count = len(log.measurements)
     if options.json:
@@ -47,6 +48,13 @@ def main(options: Options) -> None:
     else:
         team = describe_team(len(log.robots), options.scenario.people)
         print(printable(f"{options.out}: {team}, {count} measurements"))
+
+
+def simulate_for(folder: Path, scenario: Scenario) -> Log:
+    """Check that the log can be saved in a folder, and simulate it. A terminal shows that this is under way."""
+    check_replaceable(folder, None if scenario.floor is None else find_floor(scenario.floor))
+    with show_activity("simulating", terminal(stderr=True)):
+        return simulate(scenario)
 
 
 def write_simulated(log: Log, folder: Path, scenario: Scenario) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 from dgorl.errors import MissingExtraError, pip_install
 from dgorl.evaluation.records import Records
 from dgorl.occupancy.grid import OccupancyMap
-from dgorl.plotting.page.contents import Losses, contents
+from dgorl.plotting.page.contents import Losses, contents, sanitize
 from dgorl.plotting.page.site_map import SiteMap
 
 ASSETS = Path(__file__).parent / "assets"
@@ -28,16 +28,17 @@ def write_report(
     losses: Losses = (),
     site_map: SiteMap | None = None,
     used_map: OccupancyMap | None = None,
+    floor: Mapping[str, Any] | None = None,
 ) -> Path | None:
     """Write the report to ``path`` and return that path, or return None if the run has no updates.
 
-    Raises MissingExtraError if Bokeh is not installed.
+    ``floor`` is the result of ``encode_floor``. Raises MissingExtraError if Bokeh is not installed.
     """
     scripts = bokeh_folder()
     if not records.egos or not len(records.stamps):
         return None
     page = inline_assets("report.html", {name: (scripts / name).read_text(encoding="utf-8") for name in BOKEH})
-    shown = contents(records, summary, losses, site_map, used_map)
+    shown = contents(records, summary, losses, site_map, used_map) | {"floor": sanitize(floor)}
     data = json.dumps(shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
     packed = b64encode(zlib.compress(data.encode(), 6)).decode()  # Base64 cannot contain a closing script tag.
     path.write_text(page.replace("{{data}}", packed), encoding="utf-8")

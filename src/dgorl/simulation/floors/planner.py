@@ -104,11 +104,8 @@ class RoutePlanner:
         raise self._unreachable(position, "no passage that leads there is wide enough")
 
     def _find_entries(self, position: ArrayLike) -> list[int]:
-        at = self.site_map.to_grid(position)
-        if not ((at >= 0) & (at <= self.site_map.shape[::-1])).all():
-            raise ConfigurationError(
-                f"{_describe(position)} lies outside the map; give it in meters in the map's frame"
-            )
+        if not self.site_map.contains(position):
+            raise ConfigurationError(self.site_map.describe_outside(position))
         own = self.clearance.at(position)
         count = min(ENTRY_CHOICES, len(self._roadmap.positions))
         lengths, nodes = self._nodes.query(position, range(1, count + 1))

@@ -111,6 +111,7 @@ class Report {
     $("world-section").hidden = !Object.keys(this.data.world_shares).length;
     showTrajectories(this.data.trajectories, this.data.colors);
     onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));
+    showFloor(this.data.floor);
     showClaims(summary.claims);
     showLosses(summary, losses, robots);
     const { configuration, versions } = summary;

@@ -1,0 +1,81 @@
+"""The options with which ``dgorl demo`` simulates a team on the user's map."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields, replace
+from math import inf
+from typing import Annotated
+
+from tyro.conf import arg
+
+from dgorl.cli.parsing import File
+from dgorl.errors import ConfigurationError
+from dgorl.simulation.floors.walls import WallKind
+from dgorl.simulation.scenario import Anchors, Docks, Positions, Scenario
+
+FLOOR_TEAM = Scenario(
+    floor="office",
+    steps=1200,
+    period=0.25,
+    parked=5.0,
+    sensors=("range",),
+    comm_range=60.0,
+    range_sigma=0.03,
+    range_bias=0.05,
+    multipath=True,
+    gyro=True,
+    gyro_rate=20.0,
+    declare_odometry=True,
+    fixes=("docks", "map"),
+)
+"""Five robots with gyros and with the range errors of recorded UWB radios. They start in docks, and r1 has a lidar."""
+
+
+@dataclass(frozen=True)
+class FloorOptions:
+    """These options try DGORL in your own building. Positions are in meters in the map's frame."""
+
+    floor: File = None
+    """Simulate errands on this Nav2 map, and color it by the error. `office` names a floor that comes with DGORL."""
+    anchors: Anchors = 0
+    """The number of anchors, which are spread along the walls, or their positions as in "0.5,0.5 29,1 15,17"."""
+    lidar: bool = False
+    """Give r1 a lidar although there are anchors. Without anchors, it always has one."""
+    walls: WallKind = "light"
+    """Light walls are racks and partitions, and heavy ones are masonry."""
+    robots: Annotated[int | None, arg(metavar="INT", help_behavior_hint="")] = None
+    """Number of robots. (default: 5, or one for each of two or more --docks)"""
+    robot_radius: Annotated[float, arg(metavar="METERS")] = Scenario.robot_radius
+    """The radius of a robot."""
+    docks: Docks = ()
+    """The docks in which r1, r2 and so on start and get their first pose, as X,Y or X,Y,YAW. Others are random."""
+    unknown_start: bool = False
+    """Let the docks give no pose, so that the robots must find theirs."""
+    goals: Positions = ()
+    """The places between which the robots run errands, as in "3,2 25,16". By default, they are random."""
+    minutes: float = 5.0
+    """The simulated time. A large floor needs more, so that the robots visit most of it."""
+
+    def to_scenario(self, seed: int) -> Scenario | None:
+        """Return the scenario, or None without a floor. Raises ConfigurationError."""
+        if self.floor is None:
+            for name in (each.name for each in fields(self) if getattr(self, each.name) != each.default):
+                raise ConfigurationError(f"--{name.replace('_', '-')} has no effect without --floor. Add a map.")
+            return None
+        if not 0.1 <= self.minutes < inf:
+            raise ConfigurationError(f"--minutes must be a number from 0.1 on, got {self.minutes:g}")
+        usual_count = len(self.docks) if len(self.docks) > 1 else FLOOR_TEAM.robots
+        is_used = {"docks": not self.unknown_start, "map": self.lidar or not self.anchors}
+        return replace(
+            FLOOR_TEAM,
+            floor=str(self.floor),
+            anchors=self.anchors,
+            walls=self.walls,
+            robots=usual_count if self.robots is None else self.robots,
+            robot_radius=self.robot_radius,
+            docks=self.docks,
+            goals=self.goals,
+            fixes=tuple(source for source in FLOOR_TEAM.fixes if is_used[source]),
+            steps=round(60 * self.minutes / FLOOR_TEAM.period),
+            seed=seed,
+        )

@@ -1,0 +1,152 @@
+"""Assesses where on a map the robots' world poses are good enough."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.passages import Passage, find_narrow_passages
+from dgorl.evaluation.records import PairRecord, Records, truth_at
+from dgorl.evaluation.world_scores import record_world_poses
+from dgorl.io.text import counted
+from dgorl.measurements import WORLD, Fix, Measurement
+from dgorl.occupancy.clearance import Clearance
+from dgorl.occupancy.grid import OccupancyMap
+from dgorl.se2 import Array
+
+NAV2_RADIUS_M = 0.22
+"""Nav2's default radius of a robot."""
+TILE_M = 1.0
+QUANTILE = 0.95
+"""Each square tile of the floor gets this quantile of the errors in it."""
+SIGMAS = 2.0
+"""Without ground truth, a passage must leave room for this many standard deviations."""
+LEAST_TRAVEL_M = 0.01
+"""A robot that moves less between two updates passes no passage."""
+SELF_LOCALIZED_SHARE = 0.5
+"""A robot that has fixes in more of its tiles has its own localizer, such as a lidar."""
+
+
+@dataclass(frozen=True)
+class FloorAssessment:
+    """The world poses of some ``robots`` at N updates, on a map.
+
+    ``positions`` (N, 2) are the true ones if the log ``has_truth``, and the estimated ones otherwise. ``errors`` (N,)
+    are then distances or standard deviations in meters, and ``tile_errors`` (N,) is their quantile in each position's
+    tile. ``unlocated`` (M, 2) says where robots had no pose after the first checkpoint. Without ground truth, that is
+    where they lost it.
+    """
+
+    site_map: OccupancyMap
+    robots: tuple[str, ...]
+    has_truth: bool
+    radius: float
+    positions: Array
+    errors: Array
+    tile_errors: Array
+    unlocated: Array
+    located_share: float
+    passages: Sequence[Passage]
+
+    def summarize(self) -> dict[str, Any]:
+        """Return the summary's entry ``floor``."""
+        median, high = np.quantile(self.errors, [0.5, QUANTILE]).tolist() if len(self.errors) else (None, None)
+        return {
+            "robots": list(self.robots),
+            "measure": "error" if self.has_truth else "sigma",
+            "located_fraction": self.located_share,
+            "median_m": median,
+            "quantile_95_m": high,
+            "robot_radius_m": self.radius,
+            "narrow_passages": [asdict(each) for each in self.passages],
+        }
+
+
+def assess_floor(
+    records: Records, site_map: OccupancyMap, measurements: Collection[Measurement], radius: float = NAV2_RADIUS_M
+) -> FloorAssessment | None:
+    """Return the assessment, or None if nothing shows where on the map the robots were. Raises MissingExtraError.
+
+    Robots with their own localizer are left out, unless there are no others.
+    """
+    own = {ego: record_world_poses(records, ego) for ego in records.egos if ego != WORLD}
+    truths = {ego: truth_at(records.truth, ego, record.t)[:, :2] for ego, record in own.items()}
+    dependent = own.keys() - _find_self_localized(own, measurements) or own.keys()
+    with_truth = [ego for ego in own if ego in dependent and site_map.contains(truths[ego]).any()]
+    robots = with_truth or [ego for ego in own if ego in dependent]
+    if not with_truth and not any(own[ego].located.any() for ego in robots):
+        return None
+    tracks = [_trace(own[ego], truths[ego] if with_truth else None) for ego in robots]
+    poses, errors, is_located = (np.concatenate(each) for each in zip(*tracks, strict=True))
+    is_known = np.isfinite(poses[:, 0])
+    has_started = np.concatenate([own[ego].t > own[ego].t.min(initial=np.inf) + CHECKPOINT_INTERVAL for ego in robots])
+    is_scored = is_known & is_located
+    scored = poses[is_scored]
+    tile_errors = _summarize_tiles(scored[:, :2], errors[is_scored])
+    is_moving = np.isfinite(scored[:, 2])
+    needed = tile_errors if with_truth else SIGMAS * tile_errors
+    passages = find_narrow_passages(Clearance(site_map), scored[is_moving], needed[is_moving], radius)
+    return FloorAssessment(
+        site_map=site_map,
+        robots=tuple(robots),
+        has_truth=bool(with_truth),
+        radius=radius,
+        positions=scored[:, :2],
+        errors=errors[is_scored],
+        tile_errors=tile_errors,
+        unlocated=poses[is_known & ~is_located & has_started, :2],
+        located_share=float(is_located.mean()),
+        passages=passages,
+    )
+
+
+def describe_floor(floor: Mapping[str, Any]) -> Iterator[str]:
+    """Yield sentences on the summary's entry ``floor``."""
+    robots = ", ".join(floor["robots"])
+    if floor["median_m"] is None:
+        yield f"On the map, {robots} never had a world pose."
+        return
+    measure = "error" if floor["measure"] == "error" else "σ"
+    yield f"On the map, {robots} had a world pose for {100 * floor['located_fraction']:.0f} % of the time."
+    yield f"Its {measure} was typically {floor['median_m']:.2f} m, and in 95 % below {floor['quantile_95_m']:.2f} m."
+    count = len(floor["narrow_passages"])
+    subject = f"{counted(count, 'passage') if count else 'No passage'} on their way {'are' if count > 1 else 'is'}"
+    yield f"{subject} too narrow for that, with a robot's radius of {floor['robot_radius_m']:g} m."
+
+
+def _find_self_localized(own: Mapping[str, PairRecord], measurements: Collection[Measurement]) -> set[str]:
+    """Return the robots whose fixes follow them. A dock's fixes stay in one tile, however many they are."""
+    fixes = {(m.robot, m.x // TILE_M, m.y // TILE_M) for m in measurements if isinstance(m, Fix)}
+    with_fixes = Counter(robot for robot, _, _ in fixes)
+    visited = {ego: len(np.unique(each.pose[each.located, :2] // TILE_M, axis=0)) for ego, each in own.items()}
+    return {ego for ego, count in visited.items() if with_fixes[ego] > max(SELF_LOCALIZED_SHARE * count, 1)}
+
+
+def _trace(record: PairRecord, truth: Array | None) -> tuple[Array, Array, NDArray[np.bool_]]:
+    """Return a robot's positions with its direction of travel (T, 3), its errors (T,), and when it had a pose."""
+    is_located = record.located
+    if truth is not None:
+        positions = truth
+        errors = np.hypot(*(record.pose[:, :2] - truth).T)
+    else:
+        newest = np.maximum.accumulate(np.where(is_located, np.arange(len(is_located)), 0))
+        positions = record.pose[newest, :2]
+        errors = np.full(len(positions), np.nan)
+        errors[is_located] = np.sqrt(np.linalg.eigvalsh(record.covariance[is_located, :2, :2])[:, 1])
+    dx, dy = np.diff(positions, axis=0, prepend=positions[:1]).T
+    directions = np.where(np.hypot(dx, dy) > LEAST_TRAVEL_M, np.arctan2(dy, dx), np.nan)
+    return np.column_stack([positions, directions]), errors, is_located
+
+
+def _summarize_tiles(positions: Array, errors: Array) -> Array:
+    """Return for each position (N, 2) the ``QUANTILE`` of the errors in its tile."""
+    _, tiles, counts = np.unique(positions // TILE_M, axis=0, return_inverse=True, return_counts=True)
+    ordered = errors[np.lexsort((errors, tiles.ravel()))]
+    ranks = np.cumsum(counts) - counts + np.ceil(QUANTILE * counts).astype(int) - 1
+    return np.asarray(ordered[ranks][tiles.ravel()])
