@@ -119,9 +119,7 @@ def map_disagrees(
 
     Both are x + iy in meters.
     """
-    last = f"({places[-1].real:.1f}, {places[-1].imag:.1f})"
-    where = f"an obstacle at {last}" if len(places) == 1 else f"obstacles at {len(places)} places, lastly at {last}"
-    symptom = f"and the {'fixes' if has_fixes else 'ranges'} disagree, because the robot's path crosses {where}"
+    symptom = f"and the {'fixes' if has_fixes else 'ranges'} disagree, because {_describe_crossing(places)}"
     if shift is not None:
         symptom += f", and would fit if it were shifted by ({shift.real:.1f}, {shift.imag:.1f}) m"
     action = "the robot must not drive" if is_stopped else "the pose stays in use"
@@ -129,3 +127,16 @@ def map_disagrees(
         "check that the localizer, the docks and the anchors use this map, and that its `origin` and walls are right"
     )
     return SensorFault(robot, SITE_MAP, since, symptom, action, advice)
+
+
+def pose_withdrawn(robot: str, since: float, places: Sequence[complex]) -> SensorFault:
+    """Return the fault of a robot that has lost its world pose to obstacles at some ``places`` x + iy in meters."""
+    symptom = f"contradicts the world pose, because {_describe_crossing(places)}"
+    advice = "set the robot's pose; if it was right, check the map's `origin` and walls"
+    return SensorFault(robot, SITE_MAP, since, symptom, "the pose is withdrawn", advice)
+
+
+def _describe_crossing(places: Sequence[complex]) -> str:
+    last = f"({places[-1].real:.1f}, {places[-1].imag:.1f})"
+    where = f"an obstacle at {last}" if len(places) == 1 else f"obstacles at {len(places)} places, the last at {last}"
+    return f"the robot's path crosses {where}"

@@ -11,7 +11,8 @@ import pytest
 
 import dgorl
 from dgorl import Log, Odometry, Range
-from dgorl.evaluation.obstacles import describe_excess, describe_misplaced_map, find_mapped_links
+from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
+from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.sensors import as_rows
 from dgorl.logs.log import in_order
@@ -110,8 +111,8 @@ def test_results_name_the_blocked_links_and_the_excess():
 
 
 def test_a_map_without_free_space_under_the_robots_is_reported():
-    records = replay(rooms(4, 0.2))
-    assert not describe_misplaced_map(records, MAP)
-    for wrong in (map_of(origin=(100.0, 100.0, 0.0)), map_of((0, 0, 20, 10))):
-        (entry,) = describe_misplaced_map(records, wrong)
-        assert entry["what"].startswith("100 % of the world poses")
+    log = rooms(4, 0.2)
+    assert not describe_misplaced_map(replay(log).outages)
+    for wrong, words in ((map_of(origin=(100.0, 100.0, 0.0)), "not contain"), (map_of((0, 0, 20, 10)), "crosses")):
+        entries = describe_misplaced_map(replay(log, site_map=wrong).outages)
+        assert any(words in entry["what"] for entry in entries)

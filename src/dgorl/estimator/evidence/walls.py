@@ -36,7 +36,7 @@ from dgorl.estimator.walls.tuning import WALLS
 from dgorl.estimator.world_frame import WorldFrame, find_track_of
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.se2 import Array
-from dgorl.sensing.faults import SensorFault, map_disagrees, outside_map
+from dgorl.sensing.faults import SensorFault, map_disagrees, outside_map, pose_withdrawn
 
 _ONSET_S = 2.0
 """A robot has driven into a fault if it moved within this time before the onset."""
@@ -57,15 +57,17 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
         if key in records and key not in checkpoint.robots.inconsistent:
             own = covariance[3 * k : 3 * k + 3, 3 * k : 3 * k + 3]
             records[key] = _test_pose(site_map, step, key, records[key], poses[k], own, has_fixes=key in sources)
-    refuted = {key for key, each in records.items() if each.is_refuted}
+    refuted = {key for key, each in records.items() if each.is_refuted and key in track.paths}
     withdrawn = {key for key in refuted if not _is_supported(checkpoint, track, key, sources, records)}
     off_map = refuted - withdrawn
     if sources and sources <= refuted and not track.verdicts.is_surveyed:  # All world poses have come from these.
         off_map = records.keys() & track.paths.keys()
     contacts = max((len(records[key].contacts) for key in withdrawn), default=0)
-    records |= {key: WallRecord(records[key].path_since) for key in withdrawn}
-    checkpoint = replace(checkpoint, world=replace(checkpoint.world, walls=records, off_map=frozenset(off_map)))
-    return remove_robots(checkpoint, withdrawn, Evidence.CONTRADICTED, contacts=contacts)
+    records |= {key: records[key]._replace(jumps=None) for key in withdrawn}
+    world = replace(checkpoint.world, walls=records, off_map=frozenset(off_map))
+    if withdrawn:  # A known or an announced pose would bring the refuted one back.
+        world = replace(world, replaced_at=step.now)
+    return remove_robots(replace(checkpoint, world=world), withdrawn, Evidence.CONTRADICTED, contacts=contacts)
 
 
 def _select_present(step: Step) -> list[SegmentKey]:
@@ -164,14 +166,16 @@ def side_with_source(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float],
 
 
 def find_map_faults(world: WorldFrame) -> list[SensorFault]:
-    """Return a fault for each robot that is outside the map, or whose supported pose leads through obstacles."""
+    """Return a fault for each robot that is outside the map, or whose path has led through obstacles."""
     faults = []
     for key, record in sorted(world.walls.items()):
         if record.outside_since < inf:
             faults.append(outside_map(key.robot, record.outside_since))
         has_fixes = len(record.trail) > 0
-        if record.is_refuted or (record.contacts and has_fixes):
-            places = [each.place for each in record.contacts]
+        places = [each.place for each in record.contacts]
+        if record.is_withdrawn:
+            faults.append(pose_withdrawn(key.robot, record.contacts[0].stamp, places))
+        elif record.is_refuted or (record.contacts and has_fixes):
             facts = {"has_fixes": has_fixes, "is_stopped": key in world.off_map}
             faults.append(map_disagrees(key.robot, record.contacts[0].stamp, places, record.fitting_shift, **facts))
     return faults

@@ -27,7 +27,7 @@ class WallRecord(NamedTuple):
     path_since: float = -inf
     """The robot's odometry is unbroken from this time on. Before, it may have been carried or have slipped."""
     jumps: int | None = None
-    """The counter of the pose's jumps to which the rest applies."""
+    """The counter of the pose's jumps to which the rest applies. It is None while the robot has no world pose."""
     travel_m: float = 0.0
     contacts: tuple[Contact, ...] = ()
     confirmed_at: float = -inf
@@ -53,6 +53,11 @@ class WallRecord(NamedTuple):
     def is_refuted(self) -> bool:
         """Whether the path has met wall after wall."""
         return len(self.contacts) >= WALLS.refuting_contacts
+
+    @property
+    def is_withdrawn(self) -> bool:
+        """Whether the robot has lost its pose to the walls, and has no new one."""
+        return self.is_refuted and self.jumps is None
 
     def after_driving(self, distance_m: float, touching: Points, now: float) -> WallRecord:
         """Return the record after a further distance, at whose end some points of the path are ``touching``."""
