@@ -93,7 +93,7 @@ def rule_on_pose(
     fix = pose.fix
     numbers = {}
     admission = Admission.REPLACES
-    witnesses = _Witnesses.of(step, world, key, walls)
+    witnesses = _Witnesses.of(step, world, key, walls, fix)
     if _has_sound_world_pose(world, key):
         compared = _compare(step, world, key, fix)
         if compared.has_heading:
@@ -115,7 +115,7 @@ def settle_dispute(
     """Return what becomes of a disputed pose. ``world`` is the track with the world frame at the time of ``step``."""
     witnesses = _Witnesses(False, False, False)
     if world is not None and key in world.paths:
-        witnesses = _Witnesses.of(step, world, key, walls)
+        witnesses = _Witnesses.of(step, world, key, walls, pose.fix)
     is_opposed = world is not None and witnesses.are_healthy and key not in world.suspects
     admission = Admission.DISPUTED
     if not is_opposed and pose.travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
@@ -143,8 +143,10 @@ class _Witnesses(NamedTuple):
     hold_peers: bool
 
     @classmethod
-    def of(cls, step: Step, world: Track, key: SegmentKey, walls: Mapping[SegmentKey, WallRecord]) -> _Witnesses:
-        sources = find_healthy_sources(step, world, walls)
+    def of(
+        cls, step: Step, world: Track, key: SegmentKey, walls: Mapping[SegmentKey, WallRecord], pose: Fix
+    ) -> _Witnesses:
+        sources = find_healthy_sources(step, world, walls, pose)
         links = world.verdicts.links[key]
         if key in sources:  # A carried robot's localizer may not notice that, but the ranges do.
             is_refuted = links.object_at(step.now)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.standstill import is_stationary
@@ -11,6 +12,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.verdicts import Source, Verdicts
 from dgorl.estimator.walls.record import WallRecord
+from dgorl.measurements import Fix
 
 
 def find_current_sources(step: Step, verdicts: Verdicts) -> set[SegmentKey]:
@@ -18,14 +20,25 @@ def find_current_sources(step: Step, verdicts: Verdicts) -> set[SegmentKey]:
     return {each.key for each in verdicts.accepted if _is_current(step, each)}
 
 
-def find_healthy_sources(step: Step, track: Track, walls: Mapping[SegmentKey, WallRecord]) -> set[SegmentKey]:
-    """Return the current sources that the walls confirm, or that the ranges tie to anchors or to another source."""
+def find_healthy_sources(
+    step: Step, track: Track, walls: Mapping[SegmentKey, WallRecord], pose: Fix
+) -> set[SegmentKey]:
+    """Return the current sources that the walls confirm, or that the ranges tie to anchors or to another source.
+
+    The localizer of its robot gets an operator's ``pose`` too. If it has jumped with that pose, its past counts.
+    """
     verdicts = track.verdicts
+    followers = {key for key, each in verdicts.rejected.items() if _has_followed(each, pose)}
     doubted = {key for key, each in walls.items() if each.is_doubted}
-    sound = find_current_sources(step, verdicts) - doubted - track.unconfirmed
+    sound = (find_current_sources(step, verdicts) | followers) - doubted - track.unconfirmed
     linked = {key for key in sound if verdicts.links[key].is_agreed}
     confirmed = {key for key in sound if key in walls and walls[key].is_confirmed}
     return (confirmed | linked if len(linked) + verdicts.is_surveyed > 1 else confirmed) - track.suspects
+
+
+def _has_followed(source: Source, pose: Fix) -> bool:
+    is_later = source.wrong_since >= pose.stamp - FIXES.following_lead_s
+    return source.key.robot == pose.robot and source.has_agreed and is_later
 
 
 def _is_current(step: Step, source: Source) -> bool:

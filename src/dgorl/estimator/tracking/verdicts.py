@@ -79,8 +79,8 @@ class Verdicts(NamedTuple):
     degraded: Sequence[Source] = ()
     """The current sources whose positions are used, but with a far larger error than they state."""
     pose_origins: Mapping[SegmentKey, PoseOrigin] = MappingProxyType({})
-    rejected: frozenset[SegmentKey] = frozenset()
-    """The members whose last fix with a heading was rejected, however short or old that disagreement is."""
+    rejected: Mapping[SegmentKey, Source] = MappingProxyType({})
+    """The sources with a heading whose last fix was rejected, however short or old that disagreement is."""
     links: Mapping[SegmentKey, LinkSupport] = MappingProxyType({})
 
     @property
@@ -121,6 +121,6 @@ def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: fl
     wrong = [each for each in current if each.wrong_s >= TRACKING.fix_outlier_s]
     degraded = [each for each in current if each.degraded_since < inf and each not in wrong]
     pose_origins = {members[row[0]]: PoseOrigin(*row[1:]) for row in core.pose_origins()}
-    rejected = frozenset(each.key for each in sources if each.has_heading and each.wrong_s >= 0.0)
+    rejected = {each.key: each for each in sources if each.has_heading and each.wrong_s >= 0.0}
     links = {members[k]: LinkSupport(*row) for k, row in enumerate(core.link_support())}
     return Verdicts(accepted, wrong, is_surveyed, degraded, pose_origins, rejected, links)
