@@ -5,8 +5,7 @@ from __future__ import annotations
 import ast
 import json
 import subprocess
-from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Mapping
 from contextlib import closing
 from itertools import islice
 from math import pi, sqrt
@@ -32,55 +31,13 @@ from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
 from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
 from tests.support.bags import team as bags
-from tests.support.bags.recorder import message, odometry, store
+from tests.support.bags.recorder import message, odometry
 from tests.support.commandline import command
+from tests.support.ros2.fake_node import TYPES, FakeNode
 from tests.support.ros2.inbox import Inbox
 
 RANGE = "sensor_msgs/msg/Range"
-TYPES = store()
 TRACKED = Peer((3.0, -1.0, 0.5), (0.04, 0.0, 0.0, 0.04, 0.0, 0.01), Status.TRACKED, 1.0, 0.1, "", "")
-
-
-class FakeNode:
-    def __init__(self, publishers: Mapping[str, str]) -> None:
-        self.publishers = publishers
-        self.callbacks: dict[str, Callable[[bytes], None]] = {}
-        self.advertised: dict[str, str] = {}
-        self.latched: set[str] = set()
-        self.published: dict[str, list[Any]] = defaultdict(list)
-
-    def deliver(self, topic: str, sent: Any) -> None:
-        if topic in self.callbacks:
-            self.callbacks[topic](bytes(TYPES.serialize_cdr(sent, sent.__msgtype__)))
-
-    def topic_names(self) -> list[str]:
-        return list(self.publishers)
-
-    def published_types(self, topics: Collection[str]) -> dict[str, str]:
-        return {topic: kind for topic, kind in self.publishers.items() if topic in topics}
-
-    def definitions(self, message_type: str) -> dict[str, str]:
-        return {}
-
-    def subscribe(
-        self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
-    ) -> None:
-        self.callbacks[topic] = callback
-
-    def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
-        self.advertised[topic] = message_type
-        if latched:
-            self.latched.add(topic)
-
-    def publish(self, topic: str, message: Mapping[str, Any]) -> None:
-        assert topic in self.advertised
-        self.published[topic].append(ast.literal_eval(repr(message)))  # The relay can pass only built-in types.
-
-    def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
-        self.callbacks[service] = callback
-
-    def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
-        pass
 
 
 def live_map(folder: Path, robots: Mapping[str, Any]) -> Any:
