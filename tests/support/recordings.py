@@ -17,6 +17,7 @@ SOURCES = {
     "tiers/tiers.pyfg": _CORA,
     "tiers/": _TIERS,
     "archives/4robots": _TIERS,
+    "nav2/": "runs of simulated robots under Nav2, which docs/reference/nav2.md describes",
     "plaza": _CORA,
     "murp": "mit-acl/murp-datasets on GitHub",
     "rssi/wsr_wifi.csv": "the dataset of Harvard's WSR Toolbox",

@@ -49,8 +49,11 @@ def test_the_events_between_checkpoints_do_not_depend_on_the_updates():
     log = circling(24)
     right = Fix("r2", 6.0, *log.truth["r2"][log.truth["r2"][:, 0] == 6.0][0, 1:].tolist(), by_operator=True)
     posed = adding(log, [right, Fix("r1", 11.5, 30.0, 0.0, 0.0, by_operator=True)])
-    events = run(posed, period=0.5).events
-    assert events == run(posed, period=12.0).events
+    # A verdict belongs to an update, so only its events have the times of the updates.
+    events, rare = (
+        [e for e in run(posed, period=period).events if e.kind is not EventKind.VERDICT] for period in (0.5, 12.0)
+    )
+    assert events == rare
     assert [(each.stamp, *each.words) for each in events if each.stamp > 5.0][:4] == [
         (6.0, "admission", "operator", "fused"),
         (12.0, "admission", "operator", "replaces"),

@@ -151,11 +151,16 @@ def test_a_map_that_never_agreed_with_the_operator_is_named_and_disputes_nothing
     assert "if that pose of r2 is wrong" in fault.advice
 
 
-def test_an_operator_overrules_several_maps():
-    log = circling(30)
+def test_an_operator_overrules_several_maps_on_their_own_robots():
+    """Two maps confirm each other, so a single pose against them is more likely a slip of the hand."""
+    log = errand_log([[circles(k, 9), rest(21)] for k in range(3)])
     maps = fixes_of(log, "r1"), fixes_of(log, "r3")
-    estimates, _ = follow(adding(log, *maps, set_pose(log, "r2", 10.0, ELSEWHERE)))
-    assert all(world_error(log, each["r2"], ELSEWHERE) < RANGED_M for t, each in estimates.items() if t > 10)
+    poses = (
+        set_pose(log, robot, t, ELSEWHERE) for robot, t in (("r1", 10.0), ("r1", 13.0), ("r3", 15.0), ("r1", 22.0))
+    )
+    estimates, _ = follow(adding(log, *maps, *poses))
+    assert estimates[12.5]["r1"].team_frame_status is TeamFrameStatus.POSE_DISPUTED
+    assert all(world_error(log, each, ELSEWHERE) < RANGED_M for t in (25.0, 30.0) for each in estimates[t].values())
 
 
 def test_a_map_that_has_agreed_with_the_operator_can_dispute_later():

@@ -35,3 +35,5 @@ def test_the_monitor_shows_a_world_pose_and_then_a_wrong_fix(tmp_path: Path) -> 
         state = stand(9)
         assert state["wrong_fixes"] == {"r1": pytest.approx(20, abs=1)}
         assert "the fix contradicts" in remarks(state)[0]
+        assert state["stopped"] == {"r1": "fix_disputed"}
+        assert any("r1 must not drive on its world pose" in line for line in remarks(state))

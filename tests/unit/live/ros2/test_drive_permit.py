@@ -183,3 +183,13 @@ def test_the_node_warns_where_nav2_ignores_the_permit(
     settings = settings_of(tmp_path, localizer=True, max_sigma=0.7)
     Bridge(settings, FakeNode({}), lambda _: None, subscribe_early=True).close()
     assert any(distribution.capitalize() in each for each in warnings) == is_ignored
+
+
+def test_the_permit_waits_until_a_corrected_transform_applies(robot: Robot) -> None:
+    robot.drive(1.0, 0.0)
+    robot.estimate(**located(7.0))
+    assert verdict(robot) == "transform_pending"
+    for _ in range(15):
+        robot.drive(0.1, 0.0)
+        assert not may_drive(robot) or robot.x_by_tf() == pytest.approx(7.0, abs=0.01)
+    assert may_drive(robot)
