@@ -89,6 +89,7 @@ nav:
       - reference/log-formats.md
       - reference/ros-bags.md
       - reference/fixes.md
+      - reference/world-verdict.md
       - reference/nav2.md
       - reference/outputs.md
       - reference/events.md
