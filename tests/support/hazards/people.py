@@ -27,7 +27,7 @@ CARELESS_M = 0.6
 CARELESS_RAD = 0.3
 MEETING_M = 0.8
 MEETING_S = 15.0
-CREEP_RATE = 0.03
+CREEP_RATE = 0.05
 """The heading of a lost localizer creeps away by this many radians per second."""
 _OFF_S = {Kind.RESTART: 3.0, Kind.REBOOT: 10.0, Kind.LOCALIZER_OFF: 30.0}
 
