@@ -79,7 +79,7 @@ def _draw_cells(axes: Axes, floor: FloorAssessment, cells: Cells, factor: int) -
     from matplotlib.colors import to_rgba_array
     from matplotlib.transforms import Affine2D
 
-    levels = _paint(floor, cells == FREE, factor)
+    levels = paint_levels(floor, cells == FREE, factor)
     palette = (255 * to_rgba_array([*STATE_COLORS, *COLORS])).astype(np.uint8)
     pixels = palette[np.where(levels > 0, levels + len(STATE_COLORS) - 1, cells)]
     height, width = factor * floor.site_map.resolution * np.array(cells.shape)
@@ -89,7 +89,7 @@ def _draw_cells(axes: Axes, floor: FloorAssessment, cells: Cells, factor: int) -
     axes.set_facecolor(STATE_COLORS[UNKNOWN])
 
 
-def _paint(floor: FloorAssessment, is_free: NDArray[np.bool_], factor: int) -> Cells:
+def paint_levels(floor: FloorAssessment, is_free: NDArray[np.bool_], factor: int) -> Cells:
     """Return the number of each pixel's color, from 1 on. It is 0 where no robot has come near."""
     is_inside = floor.site_map.contains(floor.positions)
     at = floor.site_map.to_grid(floor.positions[is_inside]) / factor

@@ -20,6 +20,9 @@ from dgorl.simulation.scenario import Scenario
 
 GOAL_SCATTER_M = 0.1
 """A robot stops up to this far from a given goal, so that two robots never coincide."""
+REMEMBERED_GOALS = 200
+GOAL_DRAWS = 6
+"""A random goal is the one of this many that is farthest from the team's earlier ones, so that few rooms are missed."""
 
 
 class Floor:
@@ -38,8 +41,11 @@ class Floor:
                 with _blaming(option):
                     self._planner.check_reachable(position)
         self.anchors = {f"a{k}": (x, y) for k, (x, y) in enumerate(self._place_anchors().tolist(), 1)}
-        self.walls = Walls(self.site_map, scenario.walls, scenario.generator("walls"))
-        self._errands = [self._drive(number) for number in range(scenario.robots)]
+        self.walls: Walls | None = Walls(self.site_map, scenario.walls, scenario.generator("walls"))
+        """None stands for radios above all obstacles."""
+        self._visited: list[Array] = []
+        # The first robot chooses last, because it may have a lidar, and its errands then show nothing about the floor.
+        self._errands = [self._drive(number) for number in reversed(range(scenario.robots))][::-1]
 
     def poses(self, times: Array) -> Array:
         """Return the world poses (T, N, 3) of all robots after they have driven for ``times`` (T,) seconds."""
@@ -79,9 +85,15 @@ class Floor:
 
     def _choose_goal(self, goals: list[Array], random: np.random.Generator, position: Array) -> Array:
         if not goals:
-            return self._planner.draw_place(random)
+            return self._draw_goal(random, position)
         others = [goal for goal in goals if not np.array_equal(goal, position)] or goals
         return others[random.integers(len(others))]
+
+    def _draw_goal(self, random: np.random.Generator, position: Array) -> Array:
+        drawn = np.array([self._planner.draw_place(random) for _ in range(GOAL_DRAWS)])
+        earlier = np.array([position, *self._visited[-REMEMBERED_GOALS:]])
+        self._visited.append(drawn[np.linalg.norm(drawn[:, None] - earlier, axis=2).min(axis=1).argmax()])
+        return self._visited[-1]
 
 
 @contextmanager
