@@ -64,6 +64,7 @@ nav:
   - Concepts: concepts.md
   - Tutorials:
       - tutorials/first-log.md
+      - tutorials/your-building.md
       - tutorials/first-team.md
       - tutorials/formation-control.md
       - tutorials/follow-a-person.md

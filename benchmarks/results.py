@@ -25,6 +25,8 @@ from benchmarks import (
     every_update,
     faults,
     fixes,
+    floor_speed,
+    floors,
     live,
     paper,
     prediction,
@@ -67,6 +69,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "shifts": shifts.measure,
     "fixes": fixes.measure,
     "site_maps": site_maps.measure,
+    "floors": floors.measure,
+    "floor_speed": floor_speed.measure,
     "day": day.measure,
     "tags": tags.measure,
     "active": active.measure,
@@ -74,12 +78,13 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "prediction": prediction.measure,
     "latency": live.measure,
 }
-IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "speed"}
+IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "floors", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update"}
 NEEDS_TRACKS = {"whole_teams", "real"}
 TIMED = {
     "site_maps",
+    "floor_speed",
     "claims",
     "day",
     "smoothing",
