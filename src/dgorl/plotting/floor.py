@@ -97,7 +97,8 @@ def paint_levels(floor: FloorAssessment, is_free: NDArray[np.bool_], factor: int
     levels = np.zeros(is_free.shape, np.uint8)
     np.maximum.at(levels, (rows, columns), np.digitize(floor.tile_errors[is_inside], LEVELS_M).astype(np.uint8))
     ndimage = load_scipy("ndimage")
-    for step in range(ceil(PAINTED_M / (factor * floor.site_map.resolution))):
+    steps = ceil(PAINTED_M / (factor * floor.site_map.resolution))
+    for step in range(min(steps, MOST_PIXELS)):
         # Crosses and squares in turn grow a nearly round spot.
         grown = ndimage.grey_dilation(levels, footprint=ndimage.generate_binary_structure(2, 1 + step % 2))
         levels = np.where((levels == 0) & is_free, grown, levels)

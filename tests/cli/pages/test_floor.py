@@ -50,6 +50,15 @@ def test_a_log_never_displaces_its_own_floor(tmp_path: Path) -> None:
         simulate_command.simulate_for(tmp_path, Scenario(floor=tmp_path / MAP_FILE))
 
 
+@pytest.mark.parametrize(("dock", "is_warned"), [((1, 5), True), ((9, 5), False)])
+def test_robots_in_a_closet_get_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], dock: tuple[float, float], is_warned: bool
+) -> None:
+    write_map(map_of((2, 0, 2.1, 10)), tmp_path)
+    simulate_command.simulate_for(tmp_path / "log", Scenario(floor=tmp_path / MAP_FILE, docks=[dock], steps=2))
+    assert ("can reach only" in capsys.readouterr().err) == is_warned
+
+
 def test_a_floor_names_the_missing_package(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "scipy.ndimage", None)
     with pytest.raises(DgorlError, match="pip install scipy"):

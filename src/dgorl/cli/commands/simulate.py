@@ -20,9 +20,10 @@ from dgorl.io.text import json_line, printable
 from dgorl.logs.log import Log
 from dgorl.simulation.floors.files import find_floor
 from dgorl.simulation.racks import map_racks
-from dgorl.simulation.recording import simulate
+from dgorl.simulation.recording import record_motion
 from dgorl.simulation.saving import SIMULATED, check_replaceable, save_simulated
 from dgorl.simulation.scenario import Scenario
+from dgorl.simulation.world import move
 
 __all__ = ["SIMULATED", "Options", "check_replaceable", "main", "write_simulated"]
 
@@ -53,8 +54,13 @@ def main(options: Options) -> None:
 def simulate_for(folder: Path, scenario: Scenario) -> Log:
     """Check that the log can be saved in a folder, and simulate it. A terminal shows that this is under way."""
     check_replaceable(folder, None if scenario.floor is None else find_floor(scenario.floor))
-    with show_activity("simulating", terminal(stderr=True)):
-        return simulate(scenario)
+    errors = terminal(stderr=True)
+    with show_activity("simulating", errors):
+        team = move(scenario)
+        log = record_motion(scenario, team)
+    for warning in () if team.floor is None else team.floor.describe_confinement():
+        print_line(errors, warning)
+    return log
 
 
 def write_simulated(log: Log, folder: Path, scenario: Scenario) -> None:

@@ -20,6 +20,8 @@ from dgorl.simulation.scenario import Scenario
 
 GOAL_SCATTER_M = 0.1
 """A robot stops up to this far from a given goal, so that two robots never coincide."""
+LEAST_REACHABLE_SHARE = 0.25
+"""On cluttered real floors, a small robot reaches about half of the free area."""
 REMEMBERED_GOALS = 200
 GOAL_DRAWS = 6
 """A random goal is the one of this many that is farthest from the team's earlier ones, so that few rooms are missed."""
@@ -53,6 +55,14 @@ class Floor:
         poses = np.array(own).transpose(2, 0, 1)
         poses[..., 2] = wrap(poses[..., 2])
         return poses
+
+    def describe_confinement(self) -> Iterator[str]:
+        """Yield a warning if the robots can reach little of the floor."""
+        if (share := self._planner.reachable_share) < LEAST_REACHABLE_SHARE:
+            yield (
+                f"Warning: the robots can reach only {100 * share:.1f} % of the map's free area. Check their radius, "
+                "remove specks from a copy of the map, or give a dock in the part of the floor that you mean."
+            )
 
     def _place_anchors(self) -> Array:
         anchors = self._scenario.anchors

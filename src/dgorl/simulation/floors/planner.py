@@ -56,6 +56,12 @@ class RoutePlanner:
         clearances = self._roadmap.clearances[is_reachable]
         self._places = self.reachable[clearances >= min(radius + PARKING_GAP_M, np.quantile(clearances, 0.7))]
 
+    @property
+    def reachable_share(self) -> float:
+        """The share of the map's free area on which the robot's center can be."""
+        free_area = self.clearance.is_free.sum() * self.clearance.resolution**2
+        return float(len(self.reachable) * self._roadmap.spacing**2 / free_area)
+
     def draw_place(self, random: np.random.Generator) -> Array:
         """Return a random reachable position (2,) with some room around it."""
         return np.array(self._places[random.integers(len(self._places))])

@@ -32,12 +32,15 @@ class Roadmap:
     clearances: Array
     costs: Any
     islands: NDArray[np.int32]
+    spacing: float
+    """The side of the square that each node stands for, in meters."""
 
 
 def build_roadmap(clearance: Clearance, radius: float) -> Roadmap:
     """Return the graph for a robot's radius in meters. Each square of cells offers its freest cell as a node."""
     distances = clearance.of_cells(radius + 2 * COMFORTABLE_GAP_M)
-    side = max(round(FINEST_SPACING_M / clearance.resolution), ceil(sqrt((distances > radius).sum() / MOST_NODES)), 1)
+    finest = min(round(FINEST_SPACING_M / clearance.resolution), *distances.shape)
+    side = max(finest, ceil(sqrt((distances > radius).sum() / MOST_NODES)), 1)
     rows, columns = _find_freest_cells(distances, side)
     is_node = distances[rows, columns] > radius
     numbers = np.where(is_node, np.cumsum(is_node).reshape(is_node.shape) - 1, -1).astype(np.int32)
@@ -52,7 +55,7 @@ def build_roadmap(clearance: Clearance, radius: float) -> Roadmap:
     shape = (len(positions),) * 2
     costs = load_scipy("sparse").csr_matrix((weights[is_edge], (first[is_edge], second[is_edge])), shape=shape)
     _, islands = load_scipy("sparse.csgraph").connected_components(costs, directed=False)
-    return Roadmap(positions, clearances, costs + costs.T, islands)
+    return Roadmap(positions, clearances, costs + costs.T, islands, side * clearance.resolution)
 
 
 def bound_clearance(first: Array, second: Array, lengths: Array, half_diagonal: float) -> Array:

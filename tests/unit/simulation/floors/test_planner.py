@@ -74,6 +74,11 @@ def test_a_map_without_room_is_refused(radius):
         RoutePlanner(map_of((10, 0, 20, 10)), radius)
 
 
+def test_a_map_with_a_tiny_resolution_is_refused():
+    with pytest.raises(ConfigurationError, match="`resolution`"):
+        RoutePlanner(OccupancyMap.from_cells(np.zeros((30, 30), np.uint8), 1e-6, (0.0, 0.0, 0.0)), 0.2)
+
+
 def test_coarser_cells_and_bands_never_overstate_the_clearance(monkeypatch):
     monkeypatch.setattr(clearance, "MOST_CELLS", 10_000)
     monkeypatch.setattr(clearance, "BAND_ROWS", 7)
