@@ -62,7 +62,7 @@ _REASONS = {
 _OWN_EXPLANATIONS = {
     StopReason.LATE: "the agent has no recent estimate; check the agent's log and the CPU load",
     StopReason.FIX_DISPUTED: "the team contradicts its localizer; set its pose",
-    StopReason.UNCERTAIN: "its pose is too uncertain; check its odometry, set its pose, or bring a located peer near",
+    StopReason.UNCERTAIN: "its pose is too uncertain; set its pose, and check its odometry and its ranges",
     StopReason.TRANSFORM_PENDING: "its corrected transform does not apply yet; wait a second",
 }
 """The explanations of the stops that only the node can know of."""
