@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import Finding, warning
+from dgorl.diagnostics.findings import Finding, problem, warning
 from dgorl.diagnostics.fix_mounts import check_mounts
 from dgorl.errors import DgorlError
 from dgorl.estimator.events import Event
@@ -18,7 +18,7 @@ from dgorl.evaluation.stalls import describe_stalls, list_stalls
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
 from dgorl.replay import replay
-from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.faults import STOPPED, SensorFault
 
 
 def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool = True) -> Iterator[Finding]:
@@ -48,7 +48,9 @@ def check_incidents(log: Log, configuration: Configuration, *, with_stalls: bool
         sources |= {(each.key.robot, each.has_heading): each for each in accepted}
         if with_stalls:
             accidents, end = checkpoint.accidents_after(accidents), tick.stamp
-    yield from (warning(each["sensor"], each["what"], each["advice"]) for each in describe_outages(outages))
+    for each in describe_outages(outages):
+        report = problem if each["action"] == STOPPED else warning
+        yield report(each["sensor"], each["what"], each["advice"])
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
     stalls = list_stalls(spans, find_overturned(events))

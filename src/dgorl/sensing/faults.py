@@ -12,6 +12,7 @@ FIX = "fix"
 OPERATOR_POSE = "operator's pose"
 SITE_MAP = "site map"
 DISPUTED = "contradicts a pose that the ranges or a confirmed localizer support"
+STOPPED = "the robot must not drive"
 SETTLE_DISPUTE = "if that pose is right, set it again; otherwise set the right one, or drive the robot 2 m by hand"
 MOVED_WORLD = "has differed from the world frame for too long"
 DEGRADED = "differs from the odometry and ranges by far more than its stated sigma"
@@ -122,7 +123,7 @@ def map_disagrees(
     symptom = f"and the {'fixes' if has_fixes else 'ranges'} disagree, because {_describe_crossing(places)}"
     if shift is not None:
         symptom += f", and would fit if it were shifted by ({shift.real:.1f}, {shift.imag:.1f}) m"
-    action = "the robot must not drive" if is_stopped else "the pose stays in use"
+    action = STOPPED if is_stopped else "the pose stays in use"
     advice = (
         "check that the localizer, the docks and the anchors use this map, and that its `origin` and walls are right"
     )
@@ -138,5 +139,5 @@ def pose_withdrawn(robot: str, since: float, places: Sequence[complex]) -> Senso
 
 def _describe_crossing(places: Sequence[complex]) -> str:
     last = f"({places[-1].real:.1f}, {places[-1].imag:.1f})"
-    where = f"an obstacle at {last}" if len(places) == 1 else f"obstacles at {len(places)} places, the last at {last}"
+    where = f"an obstacle at {last}" if len(places) == 1 else f"{len(places)} obstacles, the last at {last}"
     return f"the robot's path crosses {where}"

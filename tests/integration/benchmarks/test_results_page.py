@@ -117,7 +117,9 @@ def test_a_folder_without_recordings_leaves_the_page_unchanged(page: Path, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("section", ["teams", "situations", "buildings", "paper", "claims", "faults", "hazards", "tags"])
+@pytest.mark.parametrize(
+    "section", ["teams", "situations", "buildings", "paper", "claims", "faults", "hazards", "tags"]
+)
 def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "6"])
     assert f"--only {section} --seeds 1 --seconds 6" in page.read_text()

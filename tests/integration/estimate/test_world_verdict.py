@@ -172,6 +172,16 @@ def test_fixes_that_lead_through_the_racks_are_reported_with_the_shift_that_fits
     assert "shifted by (0.0, -2.2) m" in map_faults(last)[0].symptom  # That leaves 0.5 m to the rack.
 
 
+def test_the_contacts_of_the_peers_count_against_a_frame_that_is_in_doubt():
+    """The fixes of r1 cross two walls. r2 starts at (9, 6) on the map, and crosses a third."""
+    log = errand_log([[(12, 0.5, 0.0), rest(9)], [rest(12), (6, 0.5, 0.0), rest(3)]])
+    walls = map_of((3.5, 0, 3.7, 10), (6, 0, 6.2, 7), (6.5, 7.3, 20, 7.5), origin=ORIGIN)
+    estimates, _ = follow(adding(log, fixes_of(log, "r1"), fixes_of(log, "r2", until=1.0)), site_map=walls, period=1.0)
+    doubted = estimates[13.0]["r1"].world_verdict
+    assert (doubted.status, doubted.objections) == (WorldStatus.USABLE, (Witness.WALLS,))
+    assert {each.world_verdict.status for each in estimates[21.0].values()} == {WorldStatus.MAP_DISPUTED}
+
+
 def test_a_robot_outside_the_map_is_reported_and_drives_on():
     last = follow(straight_drive(5), site_map=map_of(origin=(50.0, 50.0, 0.0)))[0][10.0]["r1"]
     assert last.world_verdict.status is WorldStatus.USABLE

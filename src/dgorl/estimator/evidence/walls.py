@@ -60,7 +60,7 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     refuted = {key for key, each in records.items() if each.is_refuted and key in track.paths}
     withdrawn = {key for key in refuted if not _is_supported(checkpoint, track, key, sources, records)}
     off_map = refuted - withdrawn
-    if sources and sources <= refuted and not track.verdicts.is_surveyed:  # All world poses have come from these.
+    if sources and not track.verdicts.is_surveyed and _is_frame_refuted(sources, records):
         off_map = records.keys() & track.paths.keys()
     contacts = max((len(records[key].contacts) for key in withdrawn), default=0)
     records |= {key: records[key]._replace(jumps=None) for key in withdrawn}
@@ -68,6 +68,17 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     if withdrawn:  # A known or an announced pose would bring the refuted one back.
         world = replace(world, replaced_at=step.now)
     return remove_robots(replace(checkpoint, world=world), withdrawn, Evidence.CONTRADICTED, contacts=contacts)
+
+
+def _is_frame_refuted(sources: Set[SegmentKey], records: Mapping[SegmentKey, WallRecord]) -> bool:
+    """Return whether the walls refute the frame that all world poses have from these sources.
+
+    A wrong frame leads the peers through walls too, so their contacts count once the sources are in doubt.
+    """
+    if not all(key in records and records[key].is_doubted for key in sources):
+        return False
+    places = np.array([contact.place for record in records.values() for contact in record.contacts])
+    return WallRecord().after_driving(0.0, places, 0.0).is_refuted
 
 
 def _select_present(step: Step) -> list[SegmentKey]:

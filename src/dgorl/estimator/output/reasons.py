@@ -154,7 +154,7 @@ _SET_POSE = "set its pose, or report its dock"
 _WORLD_TEXTS: Mapping[WorldStatus, tuple[str, str]] = {
     WorldStatus.USABLE: ("", ""),
     WorldStatus.NO_POSE: ("{robot} has no world pose", _SET_POSE),
-    WorldStatus.NO_HEADING: ("the heading of {robot} is not known", "set its pose, or drive it a meter by hand"),
+    WorldStatus.NO_HEADING: ("the heading of {robot} is not known", "set its pose, or drive it half a meter by hand"),
     WorldStatus.UNCONFIRMED: (
         "the ranges have not confirmed the new pose of {robot}",
         "wait a few seconds; if that does not help, set its pose, and set it again if the ranges still object",

@@ -51,6 +51,7 @@ def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float
     links = verdicts.links.get(key, LinkSupport())
     pose = team.world.operator_poses.get(key)
     ranges = Witness.ANCHORS if verdicts.is_surveyed else Witness.PEERS
+    walls = team.world.walls.get(key)
     is_awaited = any(key in state.unconfirmed for state in team.merged)
     has_wrong_fixes = any(fault.sensor == FIX and fault.robot == robot for fault in team.faults)
     if key in verdicts.vouched_for:  # An operator's word counts, unless the ranges object to it.
@@ -64,6 +65,7 @@ def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float
         (key in team.world.off_map, WorldStatus.MAP_DISPUTED, Witness.WALLS),
         (is_awaited and is_doubted, WorldStatus.UNCONFIRMED, ranges if links.object_at(now) else None),
         (has_wrong_fixes or key in verdicts.rejected, WorldStatus.USABLE, Witness.FIXES),
+        (walls is not None and walls.is_doubted, WorldStatus.USABLE, Witness.WALLS),
     ]
     status = next((status for applies, status, _ in objections if applies), WorldStatus.USABLE)
     witnesses = dict.fromkeys(witness for applies, _, witness in objections if applies and witness is not None)
