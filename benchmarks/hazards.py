@@ -8,10 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benchmarks.options import Options
-from benchmarks.tables import describe_seeds, number, table
 from tests.support.hazards.run import Outcome, run_script
 from tests.support.hazards.script import Event, Script, draw_script
+
+from benchmarks.options import Options
+from benchmarks.tables import describe_seeds, number, table
 
 SEEDS = 300
 CALM_EVERY = 10

@@ -114,7 +114,7 @@ def describe_floor(floor: Mapping[str, Any]) -> Iterator[str]:
         return
     measure = "error" if floor["measure"] == "error" else "σ"
     yield f"On the map, {robots} had a world pose for {100 * floor['located_fraction']:.0f} % of the time."
-    yield f"Its {measure} was typically {floor['median_m']:.2f} m, and in 95 % below {floor['quantile_95_m']:.2f} m."
+    yield f"The median {measure} was {floor['median_m']:.2f} m, and 95 % were below {floor['quantile_95_m']:.2f} m."
     count = len(floor["narrow_passages"])
     subject = f"{counted(count, 'passage') if count else 'No passage'} on their way {'are' if count > 1 else 'is'}"
     yield f"{subject} too narrow for that, with a robot's radius of {floor['robot_radius_m']:g} m."

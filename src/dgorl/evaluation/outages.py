@@ -24,6 +24,9 @@ Outages = Mapping[SensorFault, float]
 """For each fault, the time in seconds of the last update that reported it."""
 
 
+_AFTER_DISPUTE = "look at the admissions in events.csv, which say whether that pose has replaced the estimate"
+
+
 def outages_in(tick: Tick) -> Outages:
     """Return the faults that any robot reports in one update."""
     return {fault: tick.stamp for estimate in tick.estimates.values() for fault in estimate.faults}
@@ -34,6 +37,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
     entries = []
     for fault, until in _join_overlaps(_join_map_faults(outages)).items():
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
+        advice = fault.advice
         when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
         if fault.symptom == MOVED_WORLD:
             what = f"the world frame moved to the fixes of {fault.robot} {when}, after they had differed for too long"
@@ -45,6 +49,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the last fix of {fault.robot} {MISLEADING}, {when}"
         elif fault.symptom == DISPUTED:
             what = f"the pose that an operator had set for {fault.robot} was disputed {span}"
+            advice = _AFTER_DISPUTE
         elif fault.sensor == SITE_MAP:
             what = f"for {fault.robot} {span}, the site map {fault.symptom}"
         elif fault.sensor == OPERATOR_POSE:
@@ -55,7 +60,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:
             what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
-        entries.append({**vars(fault), "until": until, "what": what})
+        entries.append({**vars(fault), "until": until, "what": what, "advice": advice})
     return entries
 
 
