@@ -10,16 +10,16 @@ CORRIDOR = (0, 4.2, 20, 4.25), (0, 5.75, 20, 5.8)
 DOORS = [box for x in (6, 10) for box in ((x, 0, x + 0.05, 4.5), (x, 5.5, x + 0.05, 10))]
 
 
-def drive(site_map, y=5.0, heading=0.0, sigmas=(0.5, 0.1), **settings):
-    """Return the robot's last world pose and its covariance."""
+def drive(site_map, y=5.0, heading=0.0, sigmas=(0.5, 0.1), now=26.0, **settings):
+    """Return the robot's world pose and its covariance, or None."""
     status = {"accuracy": 10.0, "heading": 45.0}
     localizer = Localizer("r1", Configuration(site_map=site_map, status=status, odometry="gyro_aided", **settings))
     localizer.add(Fix("r1", 0.5, 1.0, y, heading, *sigmas, by_operator=True))
     for end in np.arange(0.5, 27.0, 0.5).tolist():
         speed = 0.0 if end <= 1.0 else 0.5 + 0.001 * np.sin(7.0 * end)
         localizer.add(Odometry("r1", end - 0.5, end, speed, 0.0))
-    found = localizer.update(26.0).team_pose
-    return found.pose, found.covariance
+    found = localizer.update(now).team_pose
+    return found and (found.pose, found.covariance)
 
 
 @pytest.mark.parametrize("settings", [{}, {"calibration": "priors"}])
@@ -38,12 +38,22 @@ def test_a_map_in_another_orientation_gives_the_same_correction():
     assert drive(turned, heading=0.12)[0] == pytest.approx(drive(map_of(*CORRIDOR), heading=0.12)[0], abs=0.02)
 
 
-@pytest.mark.parametrize("boxes", [(), [(0, 0, 20, 10)], [(8, 4.9, 8.2, 5.1)]], ids=["empty", "solid", "speck"])
+@pytest.mark.parametrize("boxes", [(), [(8, 4.9, 8.2, 5.1)]], ids=["empty", "speck"])
 def test_a_map_that_favors_no_pose_changes_nothing(boxes):
     pose, covariance = drive(map_of(*boxes), sigmas=(0.1, 0.01))
     without = drive(None, sigmas=(0.1, 0.01))
     assert pose == pytest.approx(without[0], abs=0.01)
     assert covariance[0, 0] == pytest.approx(without[1][0, 0], rel=0.05)
+
+
+def test_a_solid_map_does_not_move_a_pose_but_withdraws_it():
+    """A path that fits nowhere is evidence against its pose, so that pose cannot last for the whole drive."""
+    solid = map_of((0, 0, 20, 10))
+    pose, covariance = drive(solid, sigmas=(0.1, 0.01), now=9.5)
+    without = drive(None, sigmas=(0.1, 0.01), now=9.5)
+    assert pose == pytest.approx(without[0], abs=0.01)
+    assert covariance[0, 0] == pytest.approx(without[1][0, 0], rel=0.05)
+    assert drive(solid, sigmas=(0.1, 0.01)) is None
 
 
 def test_a_robot_passes_a_door_that_was_closed_when_the_map_was_made():

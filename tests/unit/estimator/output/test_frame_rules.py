@@ -15,6 +15,7 @@ from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.team_frame import TeamFrame, cancelling_noise, compose_team_pose, current_segment, step_from
 from dgorl.estimator.output.team_now import TeamNow
+from dgorl.estimator.output.world_verdict import hear_witnesses
 from dgorl.estimator.store.segments import odometry
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD, FramePose
@@ -44,8 +45,11 @@ class Scene:
         return current_segment(self.store.view, name, NOW)
 
     def locate(self, ego="b", peers=None, **team):
+        state = TeamNow((), (), **team)
+        own = self.segment(ego)
+        testimony = hear_witnesses(state, ego, own and own.key, NOW)
         found = self.frame.locate(
-            self.store.view, TeamNow((), (), **team), Estimate(ego, NOW, peers or {}, {}, SimpleNamespace)
+            self.store.view, state, Estimate(ego, NOW, peers or {}, {}, SimpleNamespace), testimony
         )
         return found() if callable(found) else found
 
