@@ -9,7 +9,6 @@ from dataclasses import replace
 from math import cos, hypot, inf, isfinite, pi, sin
 
 import numpy as np
-from pymap3d import geodetic2enu
 
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
@@ -129,6 +128,8 @@ def project_gnss(fix: Fix, configuration: Configuration) -> Fix:
     given = f"latitude {fix.x:.10g} and longitude {fix.y:.10g}"
     if abs(fix.x) > 90 or abs(fix.y) > 360:
         raise FarFixError(f"{given} are impossible; give both in decimal degrees, and check their order")
+    from pymap3d import geodetic2enu  # It takes over 1 MB, which an agent without GNSS can save.
+
     latitude, longitude, altitude = (*configuration.origin, 0.0)[:3]
     east, north, up = geodetic2enu(fix.x, fix.y, altitude, latitude, longitude, altitude)
     if (distance := hypot(east, north, up)) > FARTHEST_M:
