@@ -3,7 +3,7 @@
 function showFloor(floor) {
   if (!floor) return;
   $("floor-section").hidden = false;
-  $("floor-picture").src = floor.url;
+  $("floor").prepend(element("img", { id: "floor-picture", src: floor.url, alt: "The site map, colored by the accuracy of the world poses" }));
   for (const name of ["verdict", "caveat", "caption"]) $(`floor-${name}`).textContent = floor[name];
   $("floor-caveat").hidden = !floor.caveat;
   if (!floor.passages.length) return;
