@@ -107,7 +107,7 @@ class RoutePlanner:
         for node in self._find_entries(position):
             if self._roadmap.islands[node] == self._island:
                 return node
-        raise self._unreachable(position, "each passage that leads there is closed, too narrow or has a speck in it")
+        raise self._unreachable(position, "no passage that leads there is open, free of specks and wide enough")
 
     def _find_entries(self, position: ArrayLike) -> list[int]:
         if not self.site_map.contains(position):
