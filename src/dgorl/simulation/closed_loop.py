@@ -20,6 +20,7 @@ from dgorl.measurements import Movement, Range
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
+from dgorl.simulation.links import SHORTEST_RANGE_M
 from dgorl.simulation.odometry import OdometrySensor
 from dgorl.simulation.people import Person, Walker, body_excess
 
@@ -175,7 +176,8 @@ class SimulatedRobots:
         }
         for a, b in combinations(self.names, 2):
             for (own, here), (other, there) in product(antennas[a], antennas[b]):
-                yield Range(a, b, now, max(dist(here, there) + random.normal(0.0, sigma), 0.0), sigma, None, own, other)
+                distance = dist(here, there) + random.normal(0.0, sigma)
+                yield Range(a, b, now, max(distance, SHORTEST_RANGE_M), sigma, None, own, other)
         for (tag, walker), robot in product(self._walkers.items(), self.names):
             person, pose = self._loop.people[tag], walker.pose
             height = (
@@ -184,7 +186,7 @@ class SimulatedRobots:
             for own, here in antennas[robot] if now <= person.silent_after else ():
                 excess = 0.0 if person.on_helmet else float(body_excess(pose, np.array(here[:2]), random))
                 distance = dist(here, (*pose[:2], height)) + excess + random.normal(0.0, sigma)
-                yield Range(robot, tag, now, max(distance, 0.0), sigma, None, own)
+                yield Range(robot, tag, now, max(distance, SHORTEST_RANGE_M), sigma, None, own)
 
     def _feasible(self, robot: str, v: float, omega: float) -> tuple[float, float]:
         """Limit a command to the top speeds and the robot's turning radius."""

@@ -13,6 +13,8 @@ from dgorl.simulation.bursts import burst_numbers
 from dgorl.simulation.racks import obstruction
 from dgorl.simulation.scenario import RSSI_AT_1M_DBM, RSSI_LOSS_DB, Scenario
 
+SHORTEST_RANGE_M = 0.01
+"""Noise shortens no range below this. Readers and agents take a range of zero for a failed measurement."""
 BURST_SHAPE = 4.0
 """Shape of the gamma distribution of an NLOS burst's error. Its standard deviation is half of its mean."""
 RACK_SCATTER = 0.1

@@ -11,7 +11,7 @@ from dgorl import se2
 from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
 from dgorl.simulation.floors.walls import Walls
-from dgorl.simulation.links import nlos_errors, range_bias, range_noise, reach, rssi
+from dgorl.simulation.links import SHORTEST_RANGE_M, nlos_errors, range_bias, range_noise, reach, rssi
 from dgorl.simulation.people import body_excess
 from dgorl.simulation.scenario import Scenario
 
@@ -47,7 +47,7 @@ def scalar_measurements(
     if "range" in scenario.sensors:
         offset = excess + range_bias(scenario, a, b)
         noise = range_noise(scenario, pair, ends)
-        ranges = np.maximum(distance + noise + offset, 0.0)
+        ranges = np.maximum(distance + noise + offset, SHORTEST_RANGE_M)
         for k in in_reach if not scenario.mounts else ():
             robot, peer = (a, b) if k % 2 == 0 else (b, a)
             yield Range(robot, peer, float(stamps[k]), float(ranges[k]), scenario.range_sigma)
@@ -56,7 +56,7 @@ def scalar_measurements(
             slant = np.hypot(np.hypot(*horizontal.T), heights[:, 1] - heights[:, 0])
             noise = range_noise(scenario, f"{pair} {one} {other}", ends)
             for k in in_reach:
-                measured = max(float(slant[k] + noise[k] + offset[k]), 0.0)
+                measured = max(float(slant[k] + noise[k] + offset[k]), SHORTEST_RANGE_M)
                 yield Range(a, b, float(stamps[k]), measured, scenario.range_sigma, None, one, other)
     if "bearing" in scenario.sensors:
         bearings = _bearings(scenario, pair, poses)
@@ -79,7 +79,7 @@ def tag_ranges(
         antenna, link = se2.transform(poses, mount), f"{pair} {name}"
         distance = np.hypot(np.hypot(*(positions - antenna).T), heights)
         excess = body_excess(person[:, 1:], antenna, scenario.generator(f"body {link}"))
-        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, ends), 0.0).tolist()
+        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, ends), SHORTEST_RANGE_M).tolist()
         for k in np.flatnonzero(distance <= reach(scenario, ends)):
             yield Range(robot, tag, stamps[k], ranges[k], scenario.range_sigma, None, name or None)
 

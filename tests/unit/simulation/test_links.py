@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import dataclasses
 from collections import defaultdict
+from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
 
+from dgorl.logs.formats import open_log
 from dgorl.logs.log import Log
+from dgorl.logs.writer import write_folder
 from dgorl.measurements import Range, Rssi
-from dgorl.simulation.links import shadowing
+from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
+from dgorl.simulation.links import SHORTEST_RANGE_M, shadowing
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 
@@ -138,7 +143,20 @@ def test_nlos_lengthens_ranges_and_weakens_rssi() -> None:
         assert blocked[hit].mean() == pytest.approx(mean, rel=0.08)
 
 
-def test_ranges_are_never_negative() -> None:
-    log = simulate(Scenario(sensors=("range",), area=10.0, speed=1.0, range_sigma=5.0, steps=300, robots=3))
-    ranges = [m.range for m in log.measurements if isinstance(m, Range)]
-    assert min(ranges) == 0.0
+@pytest.mark.parametrize(
+    "changes",
+    [{}, {"antennas": 2}, {"people": 1}, {"floor": "office", "anchors": 4}],
+    ids=["plain", "antennas", "tag", "floor"],
+)
+def test_no_range_is_so_short_that_a_reader_refuses_it(changes: dict[str, Any], tmp_path: Path) -> None:
+    log = simulate(Scenario(sensors=("range",), range_sigma=30.0, comm_range=100.0, steps=40, robots=2, **changes))
+    assert min(m.range for m in log.measurements if isinstance(m, Range)) == SHORTEST_RANGE_M > 0
+    write_folder(log, tmp_path / "log")
+    assert not open_log(tmp_path / "log").skipped
+
+
+def test_a_closed_loop_measures_no_range_of_zero() -> None:
+    loop = ClosedLoop({"r1": (0.0, 0.0, 0.0), "r2": (0.1, 0.0, 0.0)}, range_sigma=5.0)
+    robots = SimulatedRobots(loop)
+    measurements = [m for k in range(40) for m in robots.step({}, k / 10, (k + 1) / 10)]
+    assert min(m.range for m in measurements if isinstance(m, Range)) == SHORTEST_RANGE_M
