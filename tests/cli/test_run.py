@@ -46,7 +46,8 @@ def test_table_and_summary_agree(dgorl: Dgorl, small: Path, tmp_path: Path) -> N
     assert summary["ticks"] == 12
     assert summary["measurements"] == ["rssi", "range", "bearing"]
     for robot in ("r1", "r2", "r3"):
-        (row,) = [line for line in done.stdout.splitlines() if line.split()[:1] == [robot]]
+        row, world_row = [line for line in done.stdout.splitlines() if line.split()[:1] == [robot]]
+        assert world_row.split()[1] == f"{summary['world']['robots'][robot]['position_rmse_m']:.2f}"
         assert f"{summary['egos'][robot]['position_rmse_m']:.2f}" in row
         assert set(summary["egos"][robot]["peers"]) == {"r1", "r2", "r3"} - {robot}
     for unit in ("[m]", "[°]", "[%]", "[ms]"):
@@ -110,7 +111,8 @@ def test_no_report_writes_the_same_tables_without_figures(
     assert files(out / "relative") == files(results / "relative")
     assert not (out / "figures").exists()
     assert not (out / "report.html").exists()
-    assert done.stdout.splitlines()[-1].startswith("Input: 36 odometry steps")
+    assert "\nInput: 36 odometry steps" in done.stdout
+    assert done.stdout.splitlines()[-1].startswith("Results: ")
 
 
 def test_the_unchanged_config_template_declares_nothing(

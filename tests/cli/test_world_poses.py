@@ -67,7 +67,11 @@ def test_world_poses_are_scored(tmp_path: Path, capsys: pytest.CaptureFixture[st
     world = json.loads((tmp_path / "out/summary.json").read_text())["world"]
     assert tuple(world["robots"]) == robots
     assert world["position_rmse_m"] == pytest.approx(5.0, abs=0.3)
-    assert f"RMSE {world['position_rmse_m']:.2f} m" in capsys.readouterr().out
+    said = capsys.readouterr().out
+    assert said.startswith("World poses")
+    total = "team" if len(robots) > 1 else "r1"
+    row = next(line.split() for line in said.splitlines() if line.split()[:1] == [total])
+    assert row[1] == f"{world['position_rmse_m']:.2f}"
 
 
 def test_a_parked_robot_gets_its_position_and_a_whole_command(

@@ -13,8 +13,9 @@ from typing import Any
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
+from dgorl.cli.advice import POORLY_LOCATED, as_sentences
 from dgorl.cli.floor import assess_if_possible, draw_floor
-from dgorl.cli.table import as_sentences, print_summary
+from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.comparison.baselines.estimators import OURS
 from dgorl.configuration import Configuration, merge, site_map_of
@@ -32,8 +33,8 @@ from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
-from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment, describe_floor
-from dgorl.evaluation.links import count_recorded, describe_left_out
+from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment
+from dgorl.evaluation.links import count_recorded
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import Records, collect
@@ -68,10 +69,8 @@ from dgorl.replay import Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
 
-POORLY_LOCATED = 0.6
-"""A run looks for mistakes if it located less than this share of the peers' updates, or of one robot's pairs."""
 OFTEN_WRONG = 0.1
-"""It also does so if ground truth shows that more than this share of the located poses is wrong."""
+"""A run looks for mistakes if it is poorly located, or if ground truth shows more than this share of wrong poses."""
 LONG_WRONG_S = 5.0
 """Wrong poses for longer than this are enough too, because the poses of one robot are a small share of a team's."""
 
@@ -124,22 +123,17 @@ def run_session(session: Session, *, as_json: bool) -> None:
     errors = terminal(stderr=True)
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
-    print_summary(summary, console)
+    print_summary(summary, console, account_of(session.log).lines())
     for entry in summary.get("no_world_pose", ()):
         print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
-    if "floor" in summary:
-        print_line(console, " ".join(describe_floor(summary["floor"])))
-    _print_diagnosis(summary, session, console)
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
+    _print_diagnosis(summary, session, console)
     print_line(console, f"Results: {session.out}")
     if figures:
         more = f" and {len(figures) - 1} more in the same folder" if len(figures) > 1 else ""
         print_line(console, f"Figures: {figures[0]}{more}")
     if session.with_report:
         print_report_path(session.out, console)
-    print_input_account(session.log, console)
-    for line in describe_left_out(summary["links"]):
-        print_line(console, line)
     if as_json:
         print(json_line(summary))
 
@@ -222,12 +216,6 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
         findings += check_initial_poses(log, configuration)
     for finding in findings:
         print_line(console, as_sentences(f"warning: {finding.what}", finding.advice))
-
-
-def print_input_account(log: Log, console: Console) -> None:
-    """Print which parts of the input were used, left out or not read."""
-    for line in account_of(log).lines():
-        print_line(console, line)
 
 
 def draw_figures(records: Records, configuration: Configuration, folder: Path, errors: Console) -> list[Path]:

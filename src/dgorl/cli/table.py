@@ -1,146 +1,156 @@
-"""Prints the summary of a run: one table row per ego robot, using only the contents of summary.json."""
+"""Prints the summary of a run: its scores, its input and then its advice, using only the contents of summary.json."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from rich import box
 from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from dgorl.cli.advice import as_sentences, is_explained, list_advice, list_observations
 from dgorl.cli.terminal import describe_team, plain_text, print_line
 from dgorl.configuration import tags_in
-from dgorl.evaluation.links import blocked_share, describe_blocked_ranges, describe_outlier_links
-from dgorl.evaluation.obstacles import describe_excess
-from dgorl.evaluation.overturned import describe_overturned
-from dgorl.evaluation.sensors import (
-    CALIBRATE,
-    describe_late_ranges,
-    describe_odometry,
-    describe_unexpected_noise,
-)
-from dgorl.evaluation.stalls import describe_stalls
-from dgorl.evaluation.suspicions import describe_suspicions
+from dgorl.evaluation.floor import describe_floor
+from dgorl.evaluation.world_scores import has_measured_world
 from dgorl.io.text import counted
-from dgorl.io.yaml_files import yaml_line
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12
 """The largest number of rows in the table that lists the peers that are not located."""
 WIDE_TERMINAL = 80
 """A terminal with at least this many columns gets wider cell padding and wider headers."""
-COLUMNS = ("position\nRMSE [m]", "heading\nRMSE [°]", "located\n[%]", "in 95 %\nellipse [%]")
-WRONG_COLUMN, TIME_COLUMN = "wrong\n[s]", "update\n[ms]"
+TIME_HEADER = "update\n[ms]"
 
 
-def print_summary(summary: Mapping[str, Any], console: Console) -> None:
-    """Print the scores of each ego robot and of the team, followed by any problems that the run found."""
+class Column(NamedTuple):
+    """How a table shows one score, which it multiplies by ``scale``."""
+
+    header: str
+    decimals: int = 1
+    scale: float = 1.0
+
+
+COLUMNS: Mapping[str, Column] = {
+    "position_rmse_m": Column("position\nRMSE [m]", decimals=2),
+    "heading_rmse_deg": Column("heading\nRMSE [°]"),
+    "tracked_fraction": Column("located\n[%]", scale=100),
+    "coverage_95": Column("in 95 %\nellipse [%]", scale=100),
+    "wrong_s": Column("wrong\n[s]"),
+}
+
+
+def print_summary(summary: Mapping[str, Any], console: Console, account: Iterable[str] = ()) -> None:
+    """Print the result, the lines of the input's ``account``, and then any problems that the run found."""
     robots, egos = summary["robots"], summary["egos"]
-    if len(robots) < 2 and not any(scores["peers"] for scores in egos.values()):
-        console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
+    is_alone = len(robots) < 2 and not any(scores["peers"] for scores in egos.values())
+    is_world_first = has_measured_world(summary)
+    if is_world_first:
         _print_world_poses(summary, console)
-        return
-    tags = tags_in(summary.get("configuration", {}))
-    title = describe_team(len(robots), len(tags)) if robots else "Tags among beacons"
-    title += f", {summary['ticks']} updates" + ", smoothed" * ("smoothed" in summary)
-    is_wide, has_truth = console.width >= WIDE_TERMINAL, summary["team"].get("wrong_s") is not None
-    padding = (0, 1) if is_wide else (0, 1, 0, 0)
-    table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding, show_edge=is_wide)
-    table.add_column("ego", overflow="fold")
-    for name in (*COLUMNS, *[WRONG_COLUMN] * has_truth, TIME_COLUMN):
-        table.add_column(Text(name if is_wide else name.replace(" [", "\n[")), justify="right", no_wrap=True)
-    for ego, scores in egos.items():
-        table.add_row(plain_text(ego), *_row(scores, scores["tick_ms"]["median"], has_truth=has_truth))
-    if len(egos) > 1:
-        table.add_section()
-        table.add_row("team", *_row(summary["team"], None, has_truth=has_truth), style="bold")
-    console.print(table)
-    _print_world_poses(summary, console)
-    if failed := summary.get("internal_errors"):
-        what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
-        print_line(console, as_sentences(what, "please report the traceback, together with the log"))
-    # The estimator's reasons and warnings would blame the wrong sensor or robot for a known mistake.
-    is_explained = any(finding["is_explained"] for finding in summary.get("diagnosis", ()))
-    if not is_explained:
-        _print_unlocated(egos, console)
-    for line in _describe_smoothing(summary["smoothed"], robots) if "smoothed" in summary else ():
+    if is_alone:
+        console.print(plain_text(f"{robots[0]} is alone in this log, so there is no peer to localize."))
+    else:
+        _print_relative_poses(summary, console)
+    if not is_world_first:
+        _print_world_poses(summary, console)
+    if "floor" in summary:
+        print_line(console, " ".join(describe_floor(summary["floor"])))
+    for line in account if is_alone else (*_describe_run(summary), *account, *list_observations(summary)):
         print_line(console, line)
-    _print_unscored(summary, console)
-    if pauses := summary.get("pauses"):
-        total_s = sum(end - start for start, end in pauses)
-        count = "1 pause" if len(pauses) == 1 else f"{len(pauses)} pauses"
-        print_line(console, f"Skipped {count} without measurements ({total_s:,.0f} s in total).")
-    for line in () if is_explained else _describe_sensors(summary):
-        print_line(console, line)
-    if "distribution" in summary:
-        print_line(console, _describe_distribution(summary["distribution"]))
-    if not summary["measurements"]:
-        is_known = summary["initial"] == "known"
-        result = "the estimates are dead reckoning from the initial poses" if is_known else "no peer can be located"
-        if summary.get("used", {}).get("fixes"):
-            result = "the estimates come from the odometry and the fixes alone"
-        print_line(console, f"The log has no measurements between robots, so {result}.")
-
-
-def _print_unscored(summary: Mapping[str, Any], console: Console) -> None:
-    """Name the robots whose errors are unknown, and what they lack."""
-    egos = summary["egos"]
-    alone = summary.get("truth_without_peers", ())
-    if alone and "world" not in summary:
-        print_line(console, f"Scoring {', '.join(alone)} needs a world pose, or the ground truth of a peer.")
-    if unscored := [ego for ego, scores in egos.items() if not scores["truth_fraction"] and ego not in alone]:
-        subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
-        print_line(console, f"No ground truth for {subject}, so errors are unknown. Supply it with --truth FILE.")
+    if not is_alone:
+        _print_problems(summary, console)
 
 
 def _print_world_poses(summary: Mapping[str, Any], console: Console) -> None:
     """Print how often the robots were located in the world frame, and how well."""
     if (world := summary.get("world")) is None:
         return
-    parts = [f"{100 * world['tracked_fraction']:.1f} % located"]
-    if world["position_rmse_m"] is not None:
-        heading = "" if world["heading_rmse_deg"] is None else f" and {world['heading_rmse_deg']:.1f}°"
-        parts.append(f"RMSE {world['position_rmse_m']:.2f} m{heading}")
-        parts.append(f"{100 * world['coverage_95']:.1f} % in the 95 % ellipse")
     without_pose = {robot for entry in summary.get("no_world_pose", ()) for robot in entry["robots"]}
-    subject = "positions" if without_pose >= world["robots"].keys() else "poses"
-    print_line(console, f"World {subject}: {', '.join(parts)}.")
+    title = "World positions" if without_pose >= world["robots"].keys() else "World poses"
+    _print_scores(title, "robot", world["robots"], world, console)
 
 
-def _describe_sensors(summary: Mapping[str, Any]) -> Iterator[str]:
-    """Yield sentences on what the online calibration and the fault detection found."""
-    calibration, links = summary.get("calibration", ()), summary.get("links", ())
-    suggested = summary.get("suggested_settings", {})
-    has_wrong_scale = any(own.keys() - {"range_offset"} for own in suggested.get("devices", {}).values())
-    if not has_wrong_scale:  # One wrong odometry scale makes the sensors of the whole team look noisy.
-        yield from describe_odometry(summary.get("odometry", {}))
-        yield from (as_sentences(what, advice) for what, advice in describe_unexpected_noise(calibration, links))
-        has_map = bool(summary.get("configuration", {}).get("site_map"))
-        blocked = describe_blocked_ranges(blocked_share(links), has_map=has_map)
-        yield from (as_sentences(f"between located robots, {what}", advice) for what, advice in blocked)
-    yield from describe_excess(calibration)
-    yield from (f"{line}." for line in describe_outlier_links(links))
-    if wrong := summary.get("wrong_settings"):
-        yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."
-    for section, values in suggested.items():
-        yield f"To use the estimate directly, put `{yaml_line({section: values})}` in a file for --config."
-    suspicions = describe_suspicions(summary.get("faulty", {}), summary.get("configuration", {}).get("beacons", ()))
-    outages = [(each["what"], each["advice"]) for each in summary.get("faults", ()) if "until" in each]
-    for what, advice in (
-        *outages,
-        *describe_late_ranges(calibration),
-        *describe_overturned(summary.get("overturned", {})),
-        *suspicions,
-        *describe_stalls(summary.get("stalls", {})),
-    ):
-        yield f"Warning: {what}. {as_sentences(advice)}"
+def _print_relative_poses(summary: Mapping[str, Any], console: Console) -> None:
+    robots = summary["robots"]
+    tags = tags_in(summary.get("configuration", {}))
+    title = describe_team(len(robots), len(tags)) if robots else "Tags among beacons"
+    title += f", {summary['ticks']} updates"
+    if "smoothed" in summary:
+        title += ", smoothed"
+    if has_measured_world(summary):
+        title = f"Relative poses: {title}"
+    _print_scores(title, "ego", summary["egos"], summary["team"], console)
 
 
-def as_sentences(*clauses: str) -> str:
-    """Join clauses that begin with an ordinary word into sentences, each with a capital letter and end punctuation."""
-    return " ".join(f"{clause[0].upper()}{clause[1:]}{'' if clause.endswith('?') else '.'}" for clause in clauses)
+def _print_scores(
+    title: str, heading: str, rows: Mapping[str, Mapping[str, Any]], team: Mapping[str, Any], console: Console
+) -> None:
+    """Print a table with the scores of each robot, whose column has the ``heading``, and those of the ``team``."""
+    is_wide = console.width >= WIDE_TERMINAL
+    columns = dict(COLUMNS)
+    if team.get("wrong_s") is None:
+        del columns["wrong_s"]
+    has_times = any("tick_ms" in scores for scores in rows.values())
+    headers = [column.header for column in columns.values()]
+    if has_times:
+        headers.append(TIME_HEADER)
+    padding = (0, 1) if is_wide else (0, 1, 0, 0)
+    table = Table(box=box.SIMPLE_HEAD, title=title, title_justify="left", padding=padding, show_edge=is_wide)
+    table.add_column(heading, overflow="fold")
+    for header in headers:
+        table.add_column(Text(header if is_wide else header.replace(" [", "\n[")), justify="right", no_wrap=True)
+
+    def format_row(scores: Mapping[str, Any], tick_ms: float | None) -> list[str]:
+        cells = [_format_number(scores.get(key), each.decimals, each.scale) for key, each in columns.items()]
+        return [*cells, _format_number(tick_ms, 1)] if has_times else cells
+
+    for name, scores in rows.items():
+        table.add_row(plain_text(name), *format_row(scores, scores["tick_ms"]["median"] if has_times else None))
+    if len(rows) > 1:
+        table.add_section()
+        table.add_row("team", *format_row(team, None), style="bold")
+    console.print(table)
+
+
+def _describe_run(summary: Mapping[str, Any]) -> Iterator[str]:
+    """Yield sentences on how the scores came about."""
+    if "smoothed" in summary:
+        yield from _describe_smoothing(summary["smoothed"], summary["robots"])
+    yield from _describe_unscored(summary)
+    if pauses := summary.get("pauses"):
+        total_s = sum(end - start for start, end in pauses)
+        yield f"Skipped {counted(len(pauses), 'pause')} without measurements ({total_s:,.0f} s in total)."
+    if "distribution" in summary:
+        yield _describe_distribution(summary["distribution"])
+    if not summary["measurements"]:
+        is_known = summary["initial"] == "known"
+        result = "the estimates are dead reckoning from the initial poses" if is_known else "no peer can be located"
+        if summary.get("used", {}).get("fixes"):
+            result = "the estimates come from the odometry and the fixes alone"
+        yield f"The log has no measurements between robots, so {result}."
+
+
+def _print_problems(summary: Mapping[str, Any], console: Console) -> None:
+    if failed := summary.get("internal_errors"):
+        what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
+        print_line(console, as_sentences(what, "please report the traceback, together with the log"))
+    if not is_explained(summary):
+        _print_unlocated(summary["egos"], console)
+    for line in list_advice(summary):
+        print_line(console, line)
+
+
+def _describe_unscored(summary: Mapping[str, Any]) -> Iterator[str]:
+    """Name the robots whose errors are unknown, and what they lack."""
+    egos = summary["egos"]
+    alone = summary.get("truth_without_peers", ())
+    if alone and "world" not in summary:
+        yield f"Scoring {', '.join(alone)} needs a world pose, or the ground truth of a peer."
+    if unscored := [ego for ego, scores in egos.items() if not scores["truth_fraction"] and ego not in alone]:
+        subject = "this log" if len(unscored) == len(egos) else ", ".join(unscored)
+        yield f"No ground truth for {subject}, so errors are unknown. Supply it with --truth FILE."
 
 
 def _describe_smoothing(smoothed: Mapping[str, Any], robots: Sequence[str]) -> Iterator[str]:
@@ -208,17 +218,6 @@ def _print_unlocated(egos: Mapping[str, Any], console: Console) -> None:
         console.print(table)
     if len(rows) > MAX_ROWS:
         console.print(f"… and {len(rows) - MAX_ROWS} more. All are listed in summary.json.")
-
-
-def _row(scores: Mapping[str, Any], tick_ms: float | None, *, has_truth: bool) -> list[str]:
-    return [
-        _format_number(scores["position_rmse_m"], 2),
-        _format_number(scores["heading_rmse_deg"], 1),
-        _format_number(scores["tracked_fraction"], 1, 100),
-        _format_number(scores["coverage_95"], 1, 100),
-        *[_format_number(scores.get("wrong_s"), 1)] * has_truth,
-        _format_number(tick_ms, 1),
-    ]
 
 
 def _format_number(value: float | None, decimals: int, scale: float = 1.0) -> str:

@@ -78,7 +78,7 @@ def check_journal(
         settings = log.settings(config)
         report = try_repairs(log, settings)
         yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
-        yield from check_incidents(log, settings, with_stalls=not report.mistakes)
+        yield from check_incidents(log, settings, with_stalls=not report.mistakes, with_obstacles=report.is_sound)
         yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
     if not find_companion(path, MARK).is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"

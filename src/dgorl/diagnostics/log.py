@@ -117,7 +117,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         yield ok(AREA, f"{what} from t = {start:.12g} s{date_suffix(start)}")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     if (is_shared or log.live) and not is_unusable:
-        yield from check_incidents(log, configuration, with_stalls=not report.mistakes)
+        yield from check_incidents(log, configuration, with_stalls=not report.mistakes, with_obstacles=report.is_sound)
     yield from (*bearings, *truth)
     yield from check_maps(log, configuration) if is_shared else ()
     yield from check_stray_fixes(log, configuration)

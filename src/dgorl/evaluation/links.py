@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
 from dgorl.estimate import Edge, LinkState
-from dgorl.evaluation.sensors import OBSTRUCTED_SHARE, plural_name
+from dgorl.evaluation.blocked_ranges import BlockedRanges
+from dgorl.evaluation.sensors import plural_name
 from dgorl.measurements import Measurement, Scalar
 from dgorl.sensing.kinds import BY_NAME, kind_of
 
@@ -22,17 +23,10 @@ REPORTED_OUTLIER_FRACTION = 0.15
 MIN_MEASUREMENTS = 20
 """A link with fewer measurements than this is not reported."""
 
-SET_SITE_MAP = "set `site_map` to the occupancy map of the racks and walls if the team has fixes or anchors"
-HARMFUL_BLOCKED_SHARE = 1 / 3
-"""From this share of blocked ranges on, errors can reach meters and the ellipses are too small."""
-
 FROM_MAD = 1.4826
 """The standard deviation of a Gaussian, divided by its median absolute deviation."""
 
 UNITS: Mapping[str, tuple[str, str, str]] = {"range": ("m", "long", "short"), "rssi": ("dB", "strong", "weak")}
-
-LEFT_OUT_REASONS = {"nlos": "as NLOS (non-line-of-sight)", "stale": "as stale repeats of an earlier value"}
-"""The columns that count the ranges that were left out, and the words for them in the account of a run."""
 
 MAX_LISTED_LINKS = 3
 """The account of a run names at most this many links for each reason to leave ranges out."""
@@ -104,39 +98,21 @@ def describe_outlier_links(rows: Iterable[Mapping[str, Any]]) -> list[str]:
     return found
 
 
-def blocked_share(rows: Iterable[Mapping[str, Any]]) -> float:
-    """Return the share of NLOS ranges, given the rows of :func:`links`, or 0 if there are too few ranges."""
-    ranges = [row for row in rows if row["kind"] == "range"]
-    blocked, used = (sum(row.get(column, 0) for row in ranges) for column in ("nlos", "readings"))
-    return float(blocked / (blocked + used)) if blocked + used >= MIN_MEASUREMENTS else 0.0
+def describe_left_out(rows: Sequence[Mapping[str, Any]], ranges: BlockedRanges) -> Iterator[str]:
+    """Yield a sentence on the ranges that were left out as blocked, and one on repeats of an old value, if any.
 
-
-def describe_blocked_ranges(share: float, *, has_map: bool = False) -> list[tuple[str, str]]:
-    """Return an observation and advice if a notable share of the ranges was recognized as blocked.
-
-    Slightly blocked ranges pass as clear, so a share far below the harmful one is reported too.
+    ``rows`` come from :func:`links`.
     """
-    if share <= OBSTRUCTED_SHARE:
-        return []
-    what = f"{100 * share:.0f} % of the ranges look blocked (NLOS)"
-    risk = "errors can reach meters and the ellipses can be too small"
-    if share < HARMFUL_BLOCKED_SHARE:
-        what += ", and the true share can be several times as high"
-        risk = f"if a third are blocked, {risk}"
-    remedy = "check that the site map shows all racks and walls" if has_map else SET_SITE_MAP
-    return [(what, f"{risk}; give the radios line of sight, or {remedy}")]
+    if ranges.blocked:
+        verb = "was" if ranges.blocked == 1 else "were"
+        yield f"{ranges.describe()} and {verb} left out: {_list_links(rows, 'nlos')}."
+    if stale := sum(row["stale"] for row in rows):
+        count = f"{stale:,} range{'' if stale == 1 else 's'}"
+        yield f"The estimator left out {count} as stale repeats of an earlier value: {_list_links(rows, 'stale')}."
 
 
-def describe_left_out(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Tell the user how many ranges were left out as non-line-of-sight, and how many as repeats of an old value.
-
-    ``rows`` holds the statistics of each pair of robots. Returns one sentence for each cause that occurred.
-    """
-    found = []
-    for column, reason in LEFT_OUT_REASONS.items():
-        counts = Counter({f"{row['robot']} and {row['peer']}": row[column] for row in rows if row[column]})
-        if total := counts.total():
-            listed = ", ".join(f"{count:,} between {pair}" for pair, count in counts.most_common(MAX_LISTED_LINKS))
-            more = "; links.csv lists the others" if len(counts) > MAX_LISTED_LINKS else ""
-            found.append(f"The estimator left out {total:,} range{'' if total == 1 else 's'} {reason}: {listed}{more}.")
-    return found
+def _list_links(rows: Sequence[Mapping[str, Any]], column: str) -> str:
+    """Name the links with the highest counts in a column."""
+    counts = Counter({f"{row['robot']} and {row['peer']}": row[column] for row in rows if row[column]})
+    listed = ", ".join(f"{count:,} between {pair}" for pair, count in counts.most_common(MAX_LISTED_LINKS))
+    return f"{listed}; links.csv lists the others" if len(counts) > MAX_LISTED_LINKS else listed

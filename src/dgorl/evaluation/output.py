@@ -10,6 +10,7 @@ import json
 import platform
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict
 from functools import cache
 from itertools import islice
 from math import nan
@@ -25,6 +26,7 @@ from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.estimator.events import Event
 from dgorl.estimator.trace import Innovation, Weight
+from dgorl.evaluation.blocked_ranges import count_blocked
 from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links
 from dgorl.evaluation.metrics import summarize
@@ -123,6 +125,7 @@ def write(
         "supplied_settings": with_map_path(overlay(supplied, removals), site_map_of(configuration)),
         "versions": versions(),
         **score_world_poses(records),
+        "blocked_ranges": asdict(count_blocked(records.readings, records.left_out)),
     }
     if alone := find_lone_truth(records):
         summary["truth_without_peers"] = alone

@@ -16,8 +16,8 @@ from dgorl.sensing.range_offsets import find_biased_radio
 
 NORMAL_NOISE_FACTOR = 1.5
 """A sensor's noise is reported if its ratio to the configured noise exceeds this."""
-OBSTRUCTED_NOISE_FACTOR, OBSTRUCTED_SHARE = 3.0, 0.05
-"""The same limit for ranges and odometry positions, if this share of the ranges is NLOS.
+OBSTRUCTED_NOISE_FACTOR = 3.0
+"""The same limit for ranges and odometry positions, if a notable share of the ranges is NLOS.
 
 Slightly blocked ranges pass as clear, and the estimator takes their errors for noise of either sensor.
 """
@@ -92,12 +92,12 @@ def plural_name(kind: str) -> str:
 
 
 def describe_unexpected_noise(
-    rows: Iterable[Mapping[str, Any]], links: Iterable[Mapping[str, Any]] = ()
+    rows: Iterable[Mapping[str, Any]], *, is_obstructed: bool = False
 ) -> list[tuple[str, str]]:
     """Return an observation and advice for each sensor whose noise is much higher than the settings assume.
 
-    ``rows`` come from :func:`as_rows`, and ``links`` are the rows of links.csv. Each kind of sensor is judged by its
-    median ratio of estimated to configured noise.
+    ``rows`` come from :func:`as_rows`. A site ``is_obstructed`` if a notable share of its ranges is blocked. Each kind
+    of sensor is judged by its median ratio of estimated to configured noise.
     """
     kinds: dict[str, list[tuple[float, float]]] = {}
     for row in rows:
@@ -107,9 +107,7 @@ def describe_unexpected_noise(
     significant = {
         kind for kind, factors in kinds.items() if abs(found[kind] - 1) > 2 * median(sigma for _, sigma in factors)
     }
-    ranges = [link for link in links if link["kind"] == "range"]
-    blocked, used = (sum(link.get(column, 0) for link in ranges) for column in ("nlos", "readings"))
-    disturbed = ("range", "position") if blocked > OBSTRUCTED_SHARE * (blocked + used) else ()
+    disturbed = ("range", "position") if is_obstructed else ()
     return [
         (f"the noise of {plural_name(kind)} is higher than assumed ({factor:.1f} times)", _advise_on_high_noise(kind))
         for kind, factor in found.items()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -19,6 +20,12 @@ def score_world_poses(records: Records) -> dict[str, Any]:
         return {}
     each = {name: figures([record]) for name, record in robots.items()}
     return {"world": {**figures(list(robots.values())), "robots": each}}
+
+
+def has_measured_world(summary: Mapping[str, Any]) -> bool:
+    """Return whether fixes or surveyed beacons give a run world poses. Those from initial poses alone expire."""
+    beacons = summary.get("configuration", {}).get("beacons", {})
+    return "world" in summary and bool(summary.get("used", {}).get("fixes") or any(beacons.values()))
 
 
 def find_lone_truth(records: Records) -> list[str]:

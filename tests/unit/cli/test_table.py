@@ -5,6 +5,7 @@ from __future__ import annotations
 from io import StringIO
 from typing import Any
 
+import pytest
 from rich.console import Console
 
 from dgorl.cli.table import MAX_ROWS, print_summary
@@ -87,3 +88,50 @@ def test_the_seconds_of_wrong_poses_need_ground_truth() -> None:
     assert "wrong" in text
     assert "team 0.50 0.5 50.0 50.0 12.5 –" in " ".join(text.split())
     assert "wrong" not in printed({"r1": {}, "r2": {}}, team={**FIGURES, "wrong_s": None})
+
+
+GOOD = {**FIGURES, "tracked_fraction": 0.9, "coverage_95": 0.95, "wrong_s": 0.0}
+WITHOUT_TRUTH = {**GOOD, "coverage_95": None, "wrong_s": None}
+NOISY = {"robot": "r1", "peer": "r2", "parameter": "range_noise", "value": 4.0, "sigma": 0.1, "released": True}
+
+
+@pytest.mark.parametrize(
+    ("team", "blocked", "is_advised"),
+    [
+        (GOOD, 50, False),
+        (WITHOUT_TRUTH, 25, False),
+        (WITHOUT_TRUTH, 50, True),
+        ({**GOOD, "tracked_fraction": 0.3}, 25, True),
+        ({**GOOD, "coverage_95": 0.5}, 25, True),
+        ({**GOOD, "wrong_s": 3.0}, 25, True),
+    ],
+)
+def test_only_a_run_that_has_not_gone_well_gets_advice(team: dict[str, Any], blocked: int, is_advised: bool) -> None:
+    ranges = {"blocked": blocked, "judged": 100}
+    text = printed({}, team=team, blocked_ranges=ranges, calibration=[NOISY], configuration={"site_map": "hall.yaml"})
+    text = " ".join(text.split())
+    assert f"{blocked} of 100 ranges" in text
+    assert text.count("higher than assumed (4.0 times)") == 1
+    assert ("check that the site map" in text) == is_advised
+    assert ("dgorl calibrate" in text) == is_advised
+
+
+def test_a_fault_is_reported_after_a_run_that_has_gone_well() -> None:
+    fault = {"what": "the radio of r2 was silent", "advice": "check its cable", "until": 3.0}
+    assert "Warning: the radio of r2 was silent. Check its cable." in printed({}, team=GOOD, faults=[fault])
+
+
+SCORES = {**GOOD, "position_rmse_m": 0.16}
+WORLD = {**SCORES, "robots": {"r1": SCORES, "r2": SCORES}}
+
+
+@pytest.mark.parametrize("source", [{"used": {"fixes": 9}}, {"configuration": {"beacons": {"a1": [0.0, 0.0]}}}])
+def test_world_poses_from_fixes_or_anchors_come_first(source: dict[str, Any]) -> None:
+    text = printed({"r1": {}, "r2": {}}, world=WORLD, **source)
+    assert text.startswith("World poses")
+    assert text.rindex("0.16") < text.index("Relative poses") < text.index("0.50")
+
+
+def test_world_poses_from_initial_poses_alone_come_second() -> None:
+    text = printed({"r1": {}, "r2": {}}, world=WORLD, configuration={"beacons": {"crate": None}})
+    assert text.rindex("0.50") < text.index("World poses") < text.index("0.16")

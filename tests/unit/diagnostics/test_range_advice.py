@@ -5,10 +5,13 @@ from dataclasses import replace
 import pytest
 
 from dgorl.configuration import Configuration
+from dgorl.diagnostics.log import check_log
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.diagnostics.repairs.search import Search
-from dgorl.evaluation.links import blocked_share, describe_blocked_ranges
+from dgorl.evaluation.blocked_ranges import count_blocked
+from dgorl.evaluation.records import collect
 from dgorl.measurements import Range
+from dgorl.replay import replay
 from tests.support.wired_team import wired_team
 
 
@@ -19,18 +22,17 @@ def test_a_suspected_offset_comes_with_the_value_to_set(monkeypatch, excess, giv
     assert any(finding.advice.endswith(f"to about {value} m") for finding in report.remarks)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("seconds", "levels"), [(0.0, []), (1.5, ["note"]), (4.5, ["warning"])])
-def test_the_doctor_reports_blocked_ranges_between_robots(seconds, levels):
+def test_the_doctor_reports_the_same_share_of_blocked_ranges_as_a_run(seconds, levels):
     def is_blocked(m):
         return isinstance(m, Range) and (m.stamp + 3.3 * (int(m.robot[1]) + int(m.peer[1]))) % 10 < seconds
 
     log = wired_team()
     measurements = tuple(replace(m, range=m.range + 1.5) if is_blocked(m) else m for m in log.measurements)
-    report = try_repairs(replace(log, measurements=measurements), Configuration())
-    assert [finding.level for finding in report.remarks if "look blocked" in finding.what] == levels
-
-
-def test_the_blocked_share_of_a_run_counts_only_ranges():
-    rows = [{"kind": "range", "readings": 60, "nlos": 40}, {"kind": "rssi", "readings": 900, "nlos": 0}]
-    ((what, _),) = describe_blocked_ranges(blocked_share(rows))
-    assert what == "40 % of the ranges look blocked (NLOS)"
+    log = replace(log, measurements=measurements)
+    found = [finding for finding in check_log(log) if "look blocked" in finding.what]
+    assert [finding.level for finding in found] == levels
+    records = collect(replay(log, Configuration(), initial="unknown"), {})
+    of_run = count_blocked(records.readings, records.left_out).share
+    assert [float(finding.what.split()[0]) for finding in found] == pytest.approx([100 * of_run] * len(levels), abs=1)

@@ -15,6 +15,7 @@ from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRat
 from dgorl.cli.main import main
 from dgorl.configuration import Correction, merge
 from dgorl.diagnostics.findings import Level
+from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.log import check_log, check_log_quickly
 from dgorl.diagnostics.repairs import clues, proof, search
 from dgorl.diagnostics.repairs.advice import try_repairs
@@ -198,10 +199,16 @@ def test_blocked_links_are_no_mistake_and_start_no_search(monkeypatch: pytest.Mo
     tried, attempt = list[Repair](), search.Search._try
     monkeypatch.setattr(search.Search, "_try", lambda self, due, top: tried.extend(due) or attempt(self, due, top))
     blocked = change(Range, None, range=lambda m: m.range + 1.2 * ((m.stamp + 7 * int(m.peer[1])) % 20 < 2.5))
-    report = try_repairs(with_mistakes(TEAM, blocked), Configuration())
+    log = with_mistakes(TEAM, blocked)
+    report = try_repairs(log, Configuration())
+    findings = (
+        *report.mistakes,
+        *report.remarks,
+        *check_incidents(log, Configuration(), with_obstacles=report.is_sound),
+    )
     # An eighth of the ranges is blocked, which the doctor must report as a note.
-    assert [finding.level for finding in (*report.mistakes, *report.remarks)] == [Level.OK, Level.NOTE]
-    assert_names(report.remarks[-1].what, "<12.5> % of the ranges look blocked")
+    assert [finding.level for finding in findings] == [Level.OK, Level.NOTE]
+    assert_names(findings[-1].what, "<12.5> % of the ranges between located robots look blocked")
     assert {repair.when for repair in tried} == {When.ALWAYS}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import json
 from pathlib import Path
 
 import numpy as np
@@ -12,6 +13,7 @@ from dgorl import Configuration
 from dgorl.cli.main import main
 from dgorl.configuration import merge
 from dgorl.estimate import Edge, LinkState
+from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
 from dgorl.evaluation.links import describe_left_out, describe_outlier_links, links
 from dgorl.evaluation.output import links_lines
 from dgorl.evaluation.records import collect
@@ -85,11 +87,19 @@ def test_ranges_that_were_left_out_are_counted_for_each_link() -> None:
         "r1,r2,range,5,0.0,,0.0,0.0,2,0,",
         "r1,r3,range,0,0.0,,,,0,1,",
     ]
-    assert describe_left_out(rows) == [
-        "The estimator left out 2 ranges as NLOS (non-line-of-sight): 2 between r1 and r2.",
+    assert list(describe_left_out(rows, count_blocked(edges(np.zeros(5)), [*nlos, *nlos]))) == [
+        "2 of 7 ranges between located robots look blocked (NLOS) and were left out: 2 between r1 and r2.",
         "The estimator left out 1 range as stale repeats of an earlier value: 1 between r1 and r3.",
     ]
-    assert describe_left_out(links(edges(np.zeros(5)))) == []
+    assert list(describe_left_out(links(edges(np.zeros(5))), BlockedRanges(0, 5))) == []
+
+
+def test_the_blocked_share_counts_neither_other_sensors_nor_stale_ranges() -> None:
+    used = [*edges(np.zeros(60)), *(Edge("r1", "r2", "rssi", float(k), 0.0, 1.0) for k in range(900))]
+    left_out = [(100.0 + k, "r1", "r2", LinkState.NLOS if k < 40 else LinkState.STALE) for k in range(70)]
+    ranges = count_blocked(used, left_out)
+    assert ranges.describe() == "40 of 100 ranges between located robots (40 %) look blocked (NLOS)"
+    assert ranges.describe_share() == "40 % of the ranges between located robots look blocked (NLOS)"
 
 
 def test_a_run_reports_an_nlos_burst(
@@ -106,4 +116,6 @@ def test_a_run_reports_an_nlos_burst(
     assert main(["run", "lab", "--initial", "known", "--no-report", "-o", str(tmp_path)]) == 0
     (row,) = csv.DictReader((tmp_path / "links.csv").read_text().splitlines())
     assert (row["nlos"], row["stale"], row["recorded"]) == ("20", "0", "160")
-    assert "left out 20 ranges as NLOS" in capsys.readouterr().out
+    judged = int(row["readings"]) + 20
+    assert f"20 of {judged} ranges between located robots ({2000 / judged:.0f} %)" in capsys.readouterr().out
+    assert json.loads((tmp_path / "summary.json").read_text())["blocked_ranges"] == {"blocked": 20, "judged": judged}

@@ -115,7 +115,7 @@ def test_summary_has_the_documented_keys(record: PairRecord, tmp_path: Path) -> 
     summary = write(record, tmp_path)
     assert json.loads((tmp_path / "summary.json").read_text(encoding="utf-8")) == summary
     names = {"log", "robots", "ticks", "team", "egos", "calibration", "links", "process", "configuration", "versions"}
-    assert set(summary) == names | {"odometry", "suspected", "faulty", "stalls", "supplied_settings"}
+    assert set(summary) == names | {"blocked_ranges", "odometry", "suspected", "faulty", "stalls", "supplied_settings"}
     assert summary["configuration"] == as_dict(Configuration())
     assert summary["versions"].keys() == {"dgorl", "python", "numpy"}  # type: ignore[attr-defined]
     assert summary["process"]["cpu_s"] > 0  # type: ignore[index]

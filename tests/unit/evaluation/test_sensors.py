@@ -9,6 +9,7 @@ import pytest
 
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
+from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.output import calibration_lines
 from dgorl.evaluation.sensors import (
     as_rows,
@@ -62,7 +63,8 @@ def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParamet
 @pytest.mark.parametrize("kind", ["range", "position"])
 def test_obstacles_explain_only_moderate_noise(kind: str, factor: float, nlos: int, is_reported: bool) -> None:
     rows = as_rows(TeamCalibration(5.0, (), noise(kind, factor)))
-    assert bool(describe_unexpected_noise(rows, [{"kind": "range", "readings": 85, "nlos": nlos}])) == is_reported
+    is_obstructed = BlockedRanges(nlos, 85 + nlos).is_notable
+    assert bool(describe_unexpected_noise(rows, is_obstructed=is_obstructed)) == is_reported
 
 
 @pytest.mark.parametrize(

@@ -27,7 +27,6 @@ from dgorl.cli.session import (
     Session,
     describe_input,
     draw_figures,
-    print_input_account,
     print_report_path,
     print_setup_warnings,
     write_html_report,
@@ -45,6 +44,7 @@ from dgorl.live.fleet import results
 from dgorl.live.fleet.fleet import Fleet, recommended_substep, run
 from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
+from dgorl.logs.account import account_of
 from dgorl.logs.log import Log, attribute_to_robot
 from dgorl.measurements import Range, Rssi, known_at
 from dgorl.occupancy.grid import OccupancyMap
@@ -90,13 +90,12 @@ def main(options: Options) -> None:
         raise
     shutil.rmtree(fleet.folder)
     console = errors if options.json else terminal()
-    print_summary(summary, console)
+    print_summary(summary, console, account_of(fleet.log).lines())
     print_setup_warnings(fleet.log, fleet.configuration, options.initial, console)
     for line in (*_describe_rounds(fleet, reports), *_describe_checks(checks), f"Results: {options.out}"):
         print_line(console, line)
     if not options.no_report:
         print_report_path(options.out, console)
-    print_input_account(fleet.log, console)
     if options.json:
         print(json_line(summary))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
@@ -16,13 +16,12 @@ from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.candidates import When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
-from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Grade, least_clear_share, overall_grade
+from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
 from dgorl.diagnostics.repairs.proof import Proof, prove_by_replay
 from dgorl.diagnostics.repairs.search import Search, Trial
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.tuning import TUNING
-from dgorl.evaluation.links import HARMFUL_BLOCKED_SHARE, describe_blocked_ranges
 from dgorl.io.dates import date_suffix
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
@@ -44,12 +43,14 @@ class FitReport:
         remarks: The other findings on the data.
         untested: The notes on mistakes that the motion could not reveal.
         settings: The settings of all proved repairs, for the log after its own corrections.
+        is_sound: Whether the ranges fit the odometry without any repair.
     """
 
     mistakes: tuple[Finding, ...] = ()
     remarks: tuple[Finding, ...] = ()
     untested: tuple[Finding, ...] = ()
     settings: Mapping[str, Any] = field(default_factory=dict)
+    is_sound: bool = False
 
 
 @one_blas_thread
@@ -81,7 +82,7 @@ def try_repairs(
         mistakes.append(_describe_mistake(mistake, given, streams, is_written=is_written))
         given = merge(given, mistakes[-1].settings, "the repair")
     if proof is Proof.OPEN:
-        what = "the repair is unconfirmed: it fits the ranges, but a replay with it locates no robot"
+        what = "the repair is not proved: it fits the ranges, but a replay with it locates no robot"
         remarks.append(warning(AREA, what, f"check it on the robots, or {_DRIVE}"))
     named = {(m.repair.kind, m.repair.robots) for m in search.mistakes if is_proved}
     facts = [r.describe() for r in repairs if r.is_plain and (r.kind, r.robots) not in named]
@@ -96,7 +97,6 @@ def try_repairs(
         setting = f"set `ranging.offset`, which is added to every range, to about {value:+g} m"
         advice = f"compare one range with a tape measure; then calibrate the antenna delay, or {setting}"
         remarks.append(warning(AREA, what, advice))
-    remarks += _describe_obstacles(search.fits if is_proved else search.unrepaired, configuration) if does_fit else ()
     starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
     if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
         what = f"the first minute of ranges contradicts the initial pose{'s' * (len(wrong) > 1)} of {', '.join(wrong)}"
@@ -107,7 +107,7 @@ def try_repairs(
         for what, robots in (search.untested() if does_fit else {}).items()
     )
     settings = settings_for(written, streams.configuration, tuple(streams.wheels))
-    return FitReport((*faults, *mistakes), tuple(remarks), untested, settings)
+    return FitReport((*faults, *mistakes), tuple(remarks), untested, settings, does_fit and not mistakes)
 
 
 @one_blas_thread
@@ -230,14 +230,6 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
         "positions, and let `dgorl calibrate` measure the noise; among racks, with world poses, set `site_map`"
     )
     yield Finding(AREA, Level.PROBLEM if grade is Grade.MISFIT else Level.WARNING, what, advice)
-
-
-def _describe_obstacles(fits: Sequence[Fit], configuration: Configuration) -> Iterator[Finding]:
-    """Report blocked ranges, which the tracker explains so well that they still fit the odometry."""
-    shares = [1 - clear for fit in fits for clear in fit.clear_shares.values()]
-    share = sum(shares) / max(len(shares), 1)
-    for what, advice in describe_blocked_ranges(share, has_map=configuration.site_map is not None):
-        yield (warning if share >= HARMFUL_BLOCKED_SHARE else note)(AREA, what, advice)
 
 
 def _note_reversing(streams: Streams, written: Change) -> Iterator[Finding]:
