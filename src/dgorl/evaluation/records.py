@@ -23,6 +23,7 @@ from dgorl.estimate import (
     TeamFormation,
     TeamFrameStatus,
     TeamPose,
+    WorldStatus,
     polar_of,
 )
 from dgorl.estimator.events import Event
@@ -139,6 +140,7 @@ class Records:
         world_positions: The positions among surveyed beacons of each ego robot that at times had one, but no heading.
         events: The estimator's decisions in the order of time.
         trace: The innovations and the weights of the hypotheses, if they were collected.
+        verdicts: For each ego robot, the status of its world pose by update time. Updates without one are omitted.
     """
 
     egos: tuple[str, ...]
@@ -162,6 +164,7 @@ class Records:
     world_positions: Mapping[str, PairRecord] = field(default_factory=dict)
     events: tuple[Event, ...] = ()
     trace: Trace | None = None
+    verdicts: Mapping[str, Mapping[float, WorldStatus]] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -170,6 +173,26 @@ class Records:
     def between_robots(self) -> list[PairRecord]:
         """Return the estimates between all pairs of robots, without those of the world frame."""
         return [record for (_, peer), record in self.pairs.items() if peer != WORLD]
+
+
+class _OwnPoses:
+    """Collects what each ego robot knows of its own pose in the team frame or in the world."""
+
+    def __init__(self) -> None:
+        self.team_poses: dict[str, dict[float, TeamPose]] = {}
+        self.statuses = defaultdict[str, Counter[TeamFrameStatus]](Counter)
+        self.positions = defaultdict[str, dict[float, PeerEstimate]](dict)
+        self.verdicts = defaultdict[str, dict[float, WorldStatus]](dict)
+
+    def add(self, ego: str, stamp: float, estimate: Estimate) -> None:
+        if estimate.team_pose is not None:
+            self.team_poses.setdefault(ego, {})[stamp] = estimate.team_pose
+        else:
+            self.statuses[ego][estimate.team_frame_status] += 1
+        if estimate.world_position is not None:
+            self.positions[ego][stamp] = estimate.world_position
+        if estimate.world_verdict is not None:
+            self.verdicts[ego][stamp] = estimate.world_verdict.status
 
 
 def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
@@ -188,9 +211,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
     readings: list[Edge] = []
     left_out: list[tuple[float, str, str, LinkState]] = []
     exchanges: list[Exchange] = []
-    team_poses: dict[str, dict[float, TeamPose]] = {}
-    team_frame_statuses = defaultdict[str, Counter[TeamFrameStatus]](Counter)
-    positions = defaultdict[str, dict[float, PeerEstimate]](dict)
+    own = _OwnPoses()
     stalled: dict[str, set[int]] = {}
     outages: dict[SensorFault, float] = {}
     events: list[Event] = []
@@ -213,12 +234,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
             if estimate.stalled:
                 stalled.setdefault(ego, set()).add(len(stamps) - 1)
-            if estimate.team_pose is not None:
-                team_poses.setdefault(ego, {})[tick.stamp] = estimate.team_pose
-            else:
-                team_frame_statuses[ego][estimate.team_frame_status] += 1
-            if estimate.world_position is not None:
-                positions[ego][tick.stamp] = estimate.world_position
+            own.add(ego, tick.stamp, estimate)
             for peer, peer_estimate in estimate.items():
                 rows.setdefault((ego, peer), {})[len(stamps) - 1] = peer_estimate
                 vars(peer_estimate)  # This computes its texts. Unread, they would keep the whole update in memory.
@@ -241,14 +257,15 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         tuple(exchanges),
         tuple(link_states.get(stamp, {}) for stamp in sorted(formations)),
         tuple(left_out),
-        team_poses=team_poses,
+        team_poses=own.team_poses,
         outages=outages,
+        verdicts=dict(own.verdicts),
         events=tuple(sorted(events, key=lambda each: each.stamp)),
-        team_frame_statuses=dict(team_frame_statuses),
+        team_frame_statuses=dict(own.statuses),
         world_positions={
-            ego: record_in_world(ego, t, own, truth)
-            for ego, own in positions.items()
-            if own.keys() - team_poses.get(ego, {}).keys()
+            ego: record_in_world(ego, t, positions, truth)
+            for ego, positions in own.positions.items()
+            if positions.keys() - own.team_poses.get(ego, {}).keys()
         },
     )
 

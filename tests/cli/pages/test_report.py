@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pytest
 
-from dgorl import Scenario, YawRate, simulate
+from dgorl import Range, Scenario, YawRate, simulate
 from dgorl.logs.writer import write_folder
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import Dgorl
+from tests.support.outages import circling_team
 from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long
@@ -54,9 +55,9 @@ def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size:
         assert text(page, "h1") == "small"
         bar, chart = (page.locator(part).bounding_box() for part in (".time", "#map"))
         assert bar["y"] + bar["height"] <= chart["y"], "the play bar covers the map"
-        assert text(page, "#now") == "5.5 s"
+        assert text(page, "#now") == "6.0 s"
         page.locator("#slider").press("Home")
-        assert text(page, "#now") == "0.0 s"
+        assert text(page, "#now") == "0.5 s"
         page.locator("#egos button", has_text="r2").click()
         assert text(page, ".ego") == "r2"
         page.locator("#peers .name", has_text="r3").click()
@@ -65,7 +66,7 @@ def test_playback_and_viewpoint_selection(browser: Browser, results: Path, size:
         page.locator("#speed").click(click_count=3)
         assert text(page, "#speed") == "× 8"
         page.locator("#play").click()
-        page.wait_for_function("() => document.getElementById('now').textContent === '5.5 s'")
+        page.wait_for_function("() => document.getElementById('now').textContent === '6.0 s'")
         assert text(page, "#play") == "Play"
         assert page.url.endswith("#ego=r2&peer=r3&t=5.5")
         canvases = page.locator("canvas")
@@ -86,11 +87,11 @@ def test_the_map_and_its_legend_fit_the_first_screen_of_a_desktop(page: Page) ->
 
 @pytest.mark.slow
 def test_the_url_selects_a_pair_and_a_time(page: Page) -> None:
-    go_to(page, "#ego=r3&peer=r2&t=2.4", "2.5 s")
+    go_to(page, "#ego=r3&peer=r2&t=2.4", "3.0 s")
     assert text(page, ".selected-pair") == "r3 → r2"
     page.evaluate("() => { location.hash = '#ego=nobody&peer=<b>&t=x' }")
     page.locator(".selected-pair", has_text="r3 → r1").first.wait_for()
-    go_to(page, "#ego=r1&t=0", "0.0 s")
+    go_to(page, "#ego=r1&t=0", "0.5 s")
     assert text(page, ".ego") == "r1"
 
 
@@ -130,8 +131,8 @@ POSITION_OF_R2 = """() => {
 def test_clicking_a_robot_selects_its_viewpoint(page: Page) -> None:
     """Bokeh lays out and paints the map some frames after a change, so an early click may miss the robot."""
     page.evaluate("() => scrollTo(0, 0)")
-    go_to(page, "#ego=r1&t=0", "0.0 s")
-    go_to(page, "#ego=r1&t=5.5", "5.5 s")
+    go_to(page, "#ego=r1&t=0", "0.5 s")
+    go_to(page, "#ego=r1&t=5.5", "6.0 s")
     for _ in range(30):
         page.mouse.click(*page.evaluate(POSITION_OF_R2))
         page.wait_for_timeout(1000)
@@ -219,7 +220,7 @@ def unusual(browser: Browser, dgorl: Dgorl, tmp_path_factory: pytest.TempPathFac
 
 @pytest.mark.slow
 def test_a_shared_link_opens_at_its_pair_and_time(unusual: Page) -> None:
-    assert (text(unusual, ".selected-pair"), text(unusual, "#now")) == ("r3 → r2", "2.5 s")
+    assert (text(unusual, ".selected-pair"), text(unusual, "#now")) == ("r3 → r2", "3.0 s")
 
 
 def test_log_names_are_not_interpreted_as_html(unusual: Page) -> None:
@@ -272,3 +273,44 @@ def test_a_trace_is_written_and_drawn_with_the_events(browser, dgorl, tmp_path):
         drawn = page.evaluate("() => Array.from(report.innovationChart.dots.source.data.value)")
         assert sorted(drawn) == pytest.approx(sorted(written), abs=0.005)
         assert re.search(r"transition\s+known\s+proven", text(page, "#event-list"))
+        assert "because it has a known initial pose" in text(page, "#event-list")
+        assert "changed a pose" in text(page, "#event-list tr")
+
+
+def test_all_times_are_those_of_the_log(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
+    write_folder(circling_team(12, origin=1003.0), tmp_path / "log")
+    assert dgorl("run", tmp_path / "log", "--initial", "known", "--out", tmp_path / "out").returncode == 0
+    first_event = next(csv.DictReader((tmp_path / "out/events.csv").read_text().splitlines()))
+    *_, last_update = csv.DictReader((tmp_path / "out/relative/r1/r2.csv").read_text().splitlines())
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
+        assert text(ready(page), "#now") == f"{float(last_update['t']):.1f} s"
+        assert text(page, "#clock") == f"at {text(page, '#now')}"
+        assert f"at {text(page, '#now')}" in page.locator("#contacts-note").text_content()
+        assert text(page, "#event-list td") == f"{float(first_event['t']):.1f} s"
+        ticks = page.evaluate("""() => {
+          const [{ ticker, formatter }] = report.statusChart.figure.xaxes;
+          return formatter.doFormat(ticker.get_ticks_no_defaults(0, 10, 0, 2).major);
+        }""")
+        assert {"1005 s", "1010 s"} <= set(ticks)
+
+
+def test_the_map_and_the_chart_show_a_link_as_blocked_at_the_same_times(
+    browser: Browser, dgorl: Dgorl, tmp_path: Path
+) -> None:
+    log = circling_team(22)
+    lengthened = (
+        replace(m, range=m.range + 1.5) if isinstance(m, Range) and m.peer == "r2" and 11 < m.stamp <= 13 else m
+        for m in log.measurements
+    )
+    write_folder(replace(log, measurements=tuple(lengthened)), tmp_path / "log")
+    done = dgorl("run", tmp_path / "log", "--initial", "known", "--out", tmp_path / "out")
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
+        assert text(ready(page), "#blocked-note").removesuffix(".") in " ".join(done.stdout.split())
+        in_chart, on_map = page.evaluate("""() => {
+          const { t, start } = report.data;
+          const chart = report.linkHistory("r1").get("r2");
+          const times = (isBlocked) => t.filter((_, k) => isBlocked(k)).map((each) => start + each);
+          const isOnMap = (k) => report.linksAt(k).some(({ state }) => state === "nlos");
+          return [times((k) => chart[k] === "nlos"), times(isOnMap)];
+        }""")
+    assert in_chart == on_map == [11.5, 12.0, 12.5, 13.0]

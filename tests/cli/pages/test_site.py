@@ -51,6 +51,10 @@ def test_the_report_shows_the_site_and_the_lost_robot(browser: Browser, dgorl: D
         assert page.evaluate("() => report.map.picture.visible")
         assert page.evaluate("() => report.map.siteCorners()[0]") == [-1.0, -2.0, 0.0]
         labels = page.evaluate("() => report.worldChart.labels.source.data.label")
+        verdicts = page.evaluate("() => report.verdictChart.labels.source.data.label")
+        assert [label.split(":")[0] for label in verdicts] == list(log.robots)
+        assert "usable: the robot may drive" in page.locator("#verdicts-legend").inner_text()
+        assert page.locator("#figures .note").first.inner_text() == "world RMSE"
         assert "of the time with a world pose" in page.locator("#figures").inner_text()
         page.get_by_role("button", name="r2", exact=True).first.click()
         assert page.locator("#peers").is_visible()

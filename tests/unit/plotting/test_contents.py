@@ -13,12 +13,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl.errors import MissingExtraError
-from dgorl.estimate import Edge, FormationEdge, LinkState, TeamFormation
+from dgorl.estimate import Edge, FormationEdge, LinkState, TeamFormation, WorldStatus
 from dgorl.evaluation.metrics import bound_95, position_error, summarize
 from dgorl.evaluation.records import collect
 from dgorl.plotting.page import contents as module
 from dgorl.plotting.page.contents import contents, ellipse
 from dgorl.plotting.page.html import ASSETS, write_report
+from dgorl.plotting.page.verdicts import STYLES
 from tests.unit.plotting.test_plotting import UPDATES, records, unresolved
 
 SIGMA = st.floats(0.01, 50.0)
@@ -81,6 +82,31 @@ def test_links_show_the_estimators_state_or_else_their_residuals() -> None:
     styles = [style for _, _, style in checkpoint["links"]]
     assert styles == ["line_of_sight", "nlos", "consistent", "outlier", "unused", "stale"]
     assert all(f"  {style}: {{" in (ASSETS / "map.js").read_text("utf-8") for style in [*styles, *LinkState])
+
+
+def test_a_link_has_the_state_of_its_newest_range_at_every_update() -> None:
+    run = records()
+    t = run.stamps.tolist()
+    used = tuple(Edge("r02", "r01", "range", t[k], 0.0, 1.0) for k in (1, 7))
+    left_out = ((t[4], "r01", "r02", LinkState.NLOS), (t[10], "r02", "r01", LinkState.STALE))
+    run = replace(run, readings=(*used, Edge("r01", "r03", "rssi", t[2], 0.0, 1.0)), left_out=left_out)
+    data = contents(run, summarize(run))["range_links"]
+    assert data == {"states": ["line_of_sight", "nlos", "stale"], "links": [["r01", "r02", "-00011100022"]]}
+
+
+def test_the_report_has_the_share_of_blocked_ranges_of_the_summary() -> None:
+    data = contents(records(), {**summarize(records()), "blocked_ranges": {"blocked": 887, "judged": 3600}})
+    assert data["blocked_note"] == "887 of 3,600 ranges between located robots (25 %) look blocked (NLOS)."
+
+
+def test_each_verdict_is_shown_until_it_changes() -> None:
+    run = records()
+    statuses = [WorldStatus.NO_POSE] * 2 + [WorldStatus.USABLE] * 6 + [WorldStatus.MAP_DISPUTED] * 3
+    run = replace(run, verdicts={"r02": dict(zip(run.stamps.tolist()[1:], statuses, strict=True))})
+    data = contents(run, summarize(run))["verdicts"]
+    assert data["robots"] == {"r02": {"statuses": [None, *statuses], "usable": 0.5}}
+    assert list(data["legend"]) == ["usable", "no_pose", "map_disputed"]
+    assert len({STYLES[status][0] for status in WorldStatus}) == len(WorldStatus)
 
 
 def test_long_runs_are_subsampled(monkeypatch: pytest.MonkeyPatch) -> None:

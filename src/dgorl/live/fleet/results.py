@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import DgorlError
-from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose
+from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose, WorldStatus
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.fleet.exchanges import exchanges_of
@@ -59,6 +59,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     pairs: dict[tuple[str, str], PairRecord] = {}
     tick_s: dict[str, Array] = {}
     team_poses: dict[str, Mapping[float, TeamPose]] = {}
+    verdicts: dict[str, Mapping[float, WorldStatus]] = {}
     stamps: list[Array] = []
     outages: dict[SensorFault, float] = {}
     calibrations: list[tuple[TeamCalibration, ...]] = [()]
@@ -68,6 +69,8 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         pairs |= {names: replace(pair, data=data) for names, pair in own.pairs.items()}
         tick_s |= own.tick_s
         team_poses |= own.team_poses
+        judged = zip(own.stamps.tolist(), (report.world_verdict for report in own_reports), strict=True)
+        verdicts[robot] = {stamp: verdict.status for stamp, verdict in judged if verdict is not None}
         stamps.append(own.stamps)
         for fault, until in own.outages.items():
             outages[fault] = max(until, outages.get(fault, until))
@@ -90,6 +93,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         exchanges=exchanges,
         team_poses=team_poses,
         outages=outages,
+        verdicts=verdicts,
     )
 
 

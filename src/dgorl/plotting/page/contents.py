@@ -12,8 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.ellipse import major_sigma
-from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose
+from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose, WorldStatus
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
 from dgorl.evaluation.overturned import describe_overturned
@@ -21,13 +22,16 @@ from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
+from dgorl.evaluation.world_scores import has_measured_world
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.frames import has_world_estimate, team_view
 from dgorl.plotting.page.decisions import encode_events, encode_innovations
+from dgorl.plotting.page.range_links import encode_range_links
 from dgorl.plotting.page.site_map import SiteMap, draw_site_map
 from dgorl.plotting.page.timeline import encode_incidents, encode_zones, longest_silence, time_axis
+from dgorl.plotting.page.verdicts import encode_verdicts
 from dgorl.plotting.sensors import panel_labels, parameter_series
 from dgorl.plotting.style import OUTLIER_SIGMA, ROBOTS, STATUSES, colors_of, has_heading, on_dark
 from dgorl.se2 import Array
@@ -104,6 +108,8 @@ def contents(
         "site_map": site_map and asdict(site_map),
         "obstacle_note": " ".join(describe_excess(summary.get("calibration", ()))),
         "world_shares": _find_world_shares(records, stamps, is_expected="no_world_pose" in summary),
+        "is_world_first": has_measured_world(summary),
+        "verdicts": encode_verdicts({ego: _list_verdicts(records, ego, stamps[ego], rows[ego]) for ego in stamps}),
         "world_positions": {
             ego: {
                 "pose": _columns(_take(each.pose, rows[ego])),
@@ -124,6 +130,8 @@ def contents(
             _encode_checkpoint(*each, robots, start)
             for each in zip(records.formations, edges, link_states, blocked, strict=True)
         ],
+        "range_links": encode_range_links(records, t),
+        "blocked_note": f"{ranges.describe()}." if (ranges := BlockedRanges.from_summary(summary)).blocked else "",
         "tag_links": _encode_tag_links(records.tag_readings, start),
         "losses": [{"t": round(stamp - start, 3), "links": links} for stamp, links in losses],
         "calibration": _encode_calibration(records, start),
@@ -168,6 +176,12 @@ def _find_world_shares(records: Records, stamps: Mapping[str, Array], *, is_expe
             count = sum(pose.frame == WORLD for pose in records.team_poses.get(ego, {}).values())
             shares[ego] = count / max(len(stamps[ego]), 1)
     return shares if is_expected or any(shares.values()) else {}
+
+
+def _list_verdicts(records: Records, ego: str, stamps: Array, rows: Rows) -> list[WorldStatus | None]:
+    """Return the status of a robot's world pose at each time of the report, given the times of its updates."""
+    own = records.verdicts.get(ego, {})
+    return [own.get(float(stamps[row])) if row >= 0 else None for row in rows.tolist()]
 
 
 def _latest_rows(stamps: Array, t: Array, silence_s: float) -> Rows:
@@ -311,17 +325,18 @@ def _encode_checkpoint(
 ) -> dict[str, Any]:
     """Return, for the report, which robots measure each other at one checkpoint.
 
-    Each such pair becomes [robot index, robot index, line style]. The site map has an obstacle on those ``blocked``.
+    Each such pair becomes [robot index, robot index, line style]. The site map has an obstacle on those ``blocked``,
+    which are listed as ``mapped``.
     """
     by_pair: dict[tuple[str, str], list[Edge]] = {}
     for edge in edges:
         by_pair.setdefault(_sorted_pair(edge.a, edge.b), []).append(edge)
     pairs = sorted({*(_sorted_pair(link.a, link.b) for link in formation.edges), *states})
     styles = {pair: _link_style(states.get(pair), by_pair.get(pair, [])) for pair in pairs}
-    styles |= {pair: "mapped" for pair in blocked if states.get(pair) in (LinkState.LINE_OF_SIGHT, LinkState.NLOS)}
     return {
         "t": round(formation.stamp - start, 3),
         "links": [[robots.index(a), robots.index(b), style] for (a, b), style in styles.items()],
+        "mapped": [[robots.index(a), robots.index(b)] for a, b in sorted(blocked & states.keys())],
         "moving": sum(link.kept for link in formation.edges),
         "rank": [formation.rank, formation.needed_rank],
     }

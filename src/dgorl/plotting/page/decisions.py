@@ -8,6 +8,7 @@ from typing import Any
 
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.trace import Innovation
+from dgorl.plotting.page.event_words import changes_pose, describe_event, describe_numbers, name_kind
 
 MAX_EVENTS = 5_000
 MAX_INNOVATIONS = 100_000
@@ -15,15 +16,19 @@ MAX_INNOVATIONS = 100_000
 
 
 def encode_events(events: Sequence[Event], start: float) -> list[dict[str, Any]]:
-    """Return the events with their times since ``start`` seconds. If there are too many, the vetoes go first."""
+    """Return the events with their times since ``start`` seconds. Of too many, those that change poses stay."""
     if len(events) > MAX_EVENTS:
-        events = [each for each in events if each.kind is not EventKind.VETO][:MAX_EVENTS]
+        ranked = sorted(events, key=lambda each: (not changes_pose(each), each.kind is EventKind.VETO))
+        events = sorted(ranked[:MAX_EVENTS], key=lambda each: each.stamp)
     return [
         {
             "t": round(each.stamp - start, 3),
             "robots": list(each.robots),
             "words": list(each.words),
-            "numbers": ", ".join(f"{name} = {value:.4g}" for name, value in each.numbers),
+            "title": name_kind(each),
+            "sentence": describe_event(each),
+            "numbers": describe_numbers(each),
+            "changes_pose": changes_pose(each),
         }
         for each in events
     ]

@@ -3,24 +3,46 @@
 // A pair's status is stored as a string with one digit per update.
 const [AMBIGUOUS, POSITION, TRACKED] = ["1", "3", "4"];
 
+/** Turns the seconds since the first update into the log's own time, which the warnings and the CSV files use too. */
+class LogClock {
+  /** `start` is the time of the first update. There are `zones` only if that is Unix time. */
+  constructor(start, zones) {
+    Object.assign(this, { start, zones });
+  }
+
+  /** Return the date, time of day and zone, or "" if the log is not in Unix time. */
+  dateAt(t) {
+    const zone = this.zones.findLast((each) => each.t <= t) ?? this.zones[0];
+    if (!zone) return "";
+    return `${new Date(Math.round(1000 * (this.start + t + zone.offset))).toISOString().slice(0, 19).replace("T", " ")} ${zone.name}`;
+  }
+
+  /** Return the time of day with its zone, or else the log's seconds. */
+  timeAt(t) {
+    return this.dateAt(t).slice("YYYY-MM-DD ".length) || `${(this.start + t).toFixed(1)} s`;
+  }
+
+  tickAt(t) {
+    return this.dateAt(t).split(" ")[1] ?? `${Number((this.start + t).toFixed(3))} s`;
+  }
+}
+
 class TimeCharts {
-  /** `end` is the duration of the recording in seconds. `onSeek` receives the time that is clicked. `timeOfDay` labels the axis, if given. */
-  constructor(end, onSeek, timeOfDay) {
-    Object.assign(this, { end: Math.max(end, 1), onSeek, timeOfDay, figures: [], playheads: [] });
+  /** `end` is the duration of the recording in seconds. `onSeek` receives the time that is clicked. `clock` labels the axis. */
+  constructor(end, onSeek, clock) {
+    Object.assign(this, { end: Math.max(end, 1), onSeek, clock, figures: [], playheads: [] });
   }
 
   /** Create a chart in `holder`. Without a `top`, its vertical range follows the data. */
   add(holder, label, { top = null } = {}) {
-    const { Plotting, Range1d, DataRange1d, Span, BoxZoomTool, PrintfTickFormatter } = Bokeh;
+    const { Plotting, Range1d, DataRange1d, Span, BoxZoomTool } = Bokeh;
     const figure = Plotting.figure({
       x_range: new Range1d({ start: 0, end: this.end }),
       y_range: top == null ? new DataRange1d({ range_padding: 0.1 }) : new Range1d({ start: 0, end: top }),
       tools: touchScreen.matches ? [] : [new BoxZoomTool({ dimensions: "width" })],
       toolbar_location: null, sizing_mode: "stretch_both", min_border_right: 8, min_border_left: 44, y_axis_label: label,
     });
-    figure.xaxes[0].formatter = new PrintfTickFormatter({ format: "%g s" });
-    // The page's security policy forbids the code evaluation that CustomJSTickFormatter needs.
-    if (this.timeOfDay) figure.xaxes[0].formatter.doFormat = (ticks) => ticks.map(this.timeOfDay);
+    this.labelWithClock(figure.xaxes[0]);
     figure.yaxes[0].ticker.desired_num_ticks = 4;
     const playhead = new Span({ location: 0, dimension: "height", line_width: 1.5, line_color: cssColor("accent") });
     figure.add_layout(playhead);
@@ -32,6 +54,18 @@ class TimeCharts {
     applyTheme(figure);
     Plotting.show(figure, holder);
     return figure;
+  }
+
+  /** Put the ticks of an axis at round times of the log's clock. */
+  labelWithClock(axis) {
+    const { clock } = this;
+    // The page's security policy forbids the code evaluation that CustomJSTickFormatter and CustomJSTicker need.
+    axis.formatter.doFormat = (ticks) => ticks.map((t) => clock.tickAt(t));
+    const findTicks = axis.ticker.get_ticks_no_defaults.bind(axis.ticker);
+    axis.ticker.get_ticks_no_defaults = (low, high, ...others) => {
+      const { major } = findTicks(clock.start + low, clock.start + high, ...others);
+      return { major: major.map((stamp) => stamp - clock.start), minor: [] };
+    };
   }
 
   zoom(start, end) {

@@ -18,11 +18,11 @@ const MAX_ELLIPSE_M = 40; // A larger ellipse would hide the rest of the map.
 
 /** The appearance of each link state. `color` names a CSS variable, and `symbol` is the line style. */
 const LINK_STYLES = {
-  line_of_sight: { color: "link", symbol: "solid", label: "line of sight" },
+  line_of_sight: { color: "link", symbol: "solid", label: "clear" },
   consistent: { color: "link", symbol: "solid", label: "RSSI, bearing or pose link" },
   fits: { color: "link", symbol: "solid", label: "link that fits its tag" },
-  nlos: { color: "warning", symbol: "dashed", label: "NLOS" },
-  mapped: { color: "mapped", symbol: "dashed", label: "blocked on the site map" },
+  nlos: { color: "warning", symbol: "dashed", label: "left out: blocked (NLOS), outlier or suspected robot" },
+  mapped: { color: "mapped", symbol: "dashed", label: "clear except for mapped obstacles" },
   stale: { color: "ink", symbol: "dotted", label: "stale ranges" },
   outlier: { color: "bad", symbol: "solid", label: "residual above 3σ" },
   unused: { color: "unused", symbol: "dotted", label: "link not used" },

@@ -4,7 +4,6 @@ const TRAIL_SECONDS = 30;
 const PLAYBACK_SPEEDS = [1, 2, 4, 8, 16, 32, 64];
 const PLAYBACK_SECONDS = 40; // Playback starts at the lowest speed at which it takes at most this long.
 const MAX_TAG_LINKS = 40; // The chart has room for this many. links.csv lists all.
-const CHECKPOINT_LIFETIME_S = 10; // The links of a checkpoint stay on the map for at most this long.
 const MAX_LABELED_LINES = 8;
 const GRAPH_TERMS = {
   rpmg: "RPMG (relative position measurement graph): one edge for each pair of robots that measured each other.",
@@ -33,7 +32,9 @@ class Report {
     this.statusColors = Object.values(data.statuses);
     this.tags = new Set(Object.values(data.pairs).flatMap((peers) => Object.keys(peers).filter((name) => peers[name].is_tag)));
     this.end = data.t.at(-1);
-    this.linkStates = [...new Set([...data.checkpoints, ...data.tag_links].flatMap(({ links }) => links.map((link) => link[2])))];
+    this.clock = new LogClock(data.start, data.zones);
+    this.robotLinks = new RobotLinks(data);
+    this.linkStates = [...new Set([...this.robotLinks.states, ...data.tag_links.flatMap(({ links }) => links.map((link) => link[2]))])];
     this.parameters = Object.keys(data.calibration.parameters);
     const speed = PLAYBACK_SPEEDS.findIndex((each, k) => this.end / each <= PLAYBACK_SECONDS || k === PLAYBACK_SPEEDS.length - 1);
     // `index` is the position of the displayed update in data.t.
@@ -55,19 +56,22 @@ class Report {
   /** Create the charts one at a time, so that the map can be used in the meantime. */
   async createCharts() {
     const { checkpoints, pairs } = this.data;
-    const charts = (this.charts = new TimeCharts(this.end, (t) => this.seek(this.indexAt(t)), this.data.zones.length ? (t) => this.dateAt(t).split(" ")[1] : null));
+    const charts = (this.charts = new TimeCharts(this.end, (t) => this.seek(this.indexAt(t)), this.clock));
     const peerCount = Math.max(...this.egos.map((ego) => Object.keys(pairs[ego]).length), 1);
     await nextPaint();
     const worldRows = Object.keys(this.data.world_shares).length;
     if (worldRows) this.worldChart = new StateChart(charts, $("world-poses"), worldRows);
+    const verdictRows = Object.keys(this.data.verdicts.robots).length;
+    if (verdictRows) this.verdictChart = new StateChart(charts, $("verdicts"), verdictRows);
     this.drawWorldPoses();
+    this.drawVerdicts();
     this.statusChart = new StateChart(charts, $("statuses"), peerCount + this.incidentRows().length);
     this.drawStatuses();
     await nextPaint();
-    if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.linkHistory(ego).size + this.tagLinkHistory(ego).size), 1));
+    if (this.linkStates.length) this.linkChart = new StateChart(charts, $("links"), Math.max(...this.egos.map((ego) => this.robotLinks.countPeers(ego) + this.tagLinkHistory(ego).size), 1));
     this.drawLinks();
     await nextPaint();
-    if (this.data.events.length) this.eventChart = new EventChart(charts, this.data.events);
+    if (this.data.events.length) this.eventChart = new EventChart(charts, this.data.events, this.clock);
     if (this.data.innovations.length) this.innovationChart = new InnovationChart(charts, this.data.innovations);
     this.drawDecisions();
     await nextPaint();
@@ -105,10 +109,11 @@ class Report {
     const driven = summary.robots?.filter((name) => !this.tags.has(name)) ?? this.egos;
     const team = summary.robots?.length === 0 ? "tags among beacons"
       : [counted(driven.length, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
-    $("about").textContent = [team, driven.length ? counted(beacons.length, "beacon") : "", this.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
-    showFigures(summary, this.data.world_shares);
+    $("about").textContent = [team, driven.length ? counted(beacons.length, "beacon") : "", this.clock.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
+    showFigures(summary, this.data.world_shares, this.data.is_world_first);
     showWarnings(this.data.warnings);
     $("world-section").hidden = !Object.keys(this.data.world_shares).length;
+    $("verdicts-section").hidden = !Object.keys(this.data.verdicts.robots).length;
     showTrajectories(this.data.trajectories, this.data.colors);
     onThemeChange(() => showTrajectories(this.data.trajectories, this.data.colors));
     showFloor(this.data.floor);
@@ -121,6 +126,7 @@ class Report {
     $("events-section").hidden = !this.data.events.length;
     if (!this.data.innovations.length) $("innovations-section").remove();
     $("links-section").hidden = !this.linkStates.length;
+    $("blocked-note").textContent = this.data.blocked_note;
     $("calibration-section").hidden = !this.parameters.length;
     $("obstacle-note").textContent = this.data.obstacle_note;
     $("obstacle-note").hidden = !this.data.obstacle_note;
@@ -244,6 +250,7 @@ class Report {
     if (this.showsSite) this.site.fit();
     this.drawInstant();
     this.drawWorldPoses();
+    this.drawVerdicts();
     this.drawStatuses();
     this.drawLinks();
     this.drawDecisions();
@@ -251,14 +258,6 @@ class Report {
     this.drawTiming();
     this.drawGraphSize();
     this.drawCalibration();
-  }
-
-  /** Return the date, time of day and zone of a time on the axis, or "" if the log is not in Unix time. */
-  dateAt(t) {
-    const { zones, start } = this.data;
-    const zone = zones.findLast((each) => each.t <= t) ?? zones[0];
-    if (!zone) return "";
-    return `${new Date(1000 * (start + t + zone.offset)).toISOString().slice(0, 19).replace("T", " ")} ${zone.name}`;
   }
 
   /** Return the values of all updates, with null wherever the ego reported nothing. */
@@ -293,6 +292,15 @@ class Report {
     }));
   }
 
+  drawVerdicts() {
+    const { t, colors, verdicts: { robots, legend } } = this.data;
+    this.verdictChart?.draw(Object.entries(robots).map(([robot, { statuses, usable }]) => ({
+      label: `${robot}: ${percent(usable)} usable`, color: themed(colors[robot]),
+      bars: runs(t, statuses).filter(({ value }) => value).map((run) => ({ ...run, color: legend[run.value].color })),
+    })));
+    showLegend($("verdicts-legend"), Object.entries(legend).map(([status, { color, meaning }]) => ({ symbol: "swatch", color, label: `${status}: ${meaning}` })));
+  }
+
   drawStatuses() {
     const { t, colors, pairs, statuses } = this.data;
     this.statusChart?.draw(Object.entries(pairs[this.ego]).map(([label, { status }]) => ({
@@ -302,16 +310,14 @@ class Report {
     showLegend($("status-legend"), Object.entries(statuses).map(([label, color]) => ({ symbol: "swatch", color: themed(color), label, title: STATUS_MEANINGS[label] })));
   }
 
-  /** Return a map from each robot that `ego` has a link to, to the state of that link at every checkpoint. */
+  /** Return a map from each robot that `ego` has a link to, to the state of that link at every update. */
   linkHistory(ego) {
-    const { checkpoints, robots } = this.data;
     const states = new Map();
-    checkpoints.forEach(({ links }, k) => {
-      for (const [a, b, state] of links) {
-        if (robots[a] !== ego && robots[b] !== ego) continue;
-        const peer = robots[a] === ego ? robots[b] : robots[a];
-        if (!states.has(peer)) states.set(peer, Array(checkpoints.length).fill(null));
-        states.get(peer)[k] = state;
+    this.data.t.forEach((_, index) => {
+      for (const { from, to, state } of this.robotLinks.at(index, ego)) {
+        const peer = from === ego ? to : from;
+        if (!states.has(peer)) states.set(peer, Array(this.data.t.length).fill(null));
+        states.get(peer)[index] = state;
       }
     });
     return states;
@@ -333,12 +339,12 @@ class Report {
 
   drawLinks() {
     if (!this.linkChart) return;
-    const { checkpoints, colors, robots } = this.data;
-    const bars = (times, history) => runs(this.data.t, this.withGaps(resample(times, history, this.data.t))).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) }));
+    const { t, colors, robots, tag_links } = this.data;
+    const bars = (history) => runs(t, this.withGaps(history)).filter(({ value }) => value).map((run) => ({ ...run, color: cssColor(LINK_STYLES[run.value].color) }));
     const states = this.linkHistory(this.ego);
     this.linkChart.draw([
-      ...robots.filter((peer) => states.has(peer)).map((peer) => ({ label: `${this.ego} – ${peer}`, color: themed(colors[peer]), bars: bars(checkpoints, states.get(peer)) })),
-      ...[...this.tagLinkHistory(this.ego)].map(([label, history]) => ({ label, color: cssColor("soft"), bars: bars(this.data.tag_links, history) })),
+      ...robots.filter((peer) => states.has(peer)).map((peer) => ({ label: `${this.ego} – ${peer}`, color: themed(colors[peer]), bars: bars(states.get(peer)) })),
+      ...[...this.tagLinkHistory(this.ego)].map(([label, history]) => ({ label, color: cssColor("soft"), bars: bars(resample(tag_links, history, t)) })),
     ]);
     showLegend($("links-legend"), linkLegend(this.linkStates).map((entry) => ({ ...entry, symbol: "swatch" })));
   }
@@ -498,7 +504,7 @@ class Report {
     const scene = {
       incidents: data.incidents.filter(({ left, right }) => left <= t && t <= right),
       truth: Object.fromEntries(Object.entries(data.truth).map(([name, columns]) => [name, rowAt(columns, index)])),
-      links: [...this.linksAt(t), ...this.tagLinksAt(t)],
+      links: [...this.linksAt(index), ...this.tagLinksAt(t)],
       beacons: this.beacons,
       obstacles: this.obstacles,
     };
@@ -506,8 +512,8 @@ class Report {
     else this.drawTeam(scene);
     this.charts?.movePlayhead(t);
     $("slider").value = index;
-    $("now").textContent = this.dateAt(t).slice("YYYY-MM-DD ".length) || `${t.toFixed(1)} s`;
-    $("clock").textContent = `at ${this.dateAt(t) || `${t.toFixed(1)} s`}`;
+    $("now").textContent = this.clock.timeAt(t);
+    $("clock").textContent = `at ${this.clock.dateAt(t) || this.clock.timeAt(t)}`;
   }
 
   trails() {
@@ -529,12 +535,13 @@ class Report {
     return (this.data.tag_links.findLast((each) => each.t <= t)?.links ?? []).map(([from, to, state]) => ({ from, to, state }));
   }
 
-  /** Return the links of the latest checkpoint. The report of a live team shows message loss instead. */
-  linksAt(t) {
-    const { checkpoints, losses, robots } = this.data;
-    const checkpoint = checkpoints.findLast((each) => each.t <= t && each.t > t - CHECKPOINT_LIFETIME_S);
-    $("contacts-note").textContent = checkpoint ? `Observability rank at ${t.toFixed(1)} s: ${checkpoint.rank.join(" of ")}.` : "";
-    if (checkpoint) return checkpoint.links.map(([a, b, state]) => ({ from: robots[a], to: robots[b], state }));
+  /** Return the links between robots at an update. The report of a live team shows message loss instead. */
+  linksAt(index) {
+    const { checkpoints, losses } = this.data;
+    const t = this.data.t[index];
+    const checkpoint = this.robotLinks.checkpoints[index];
+    $("contacts-note").textContent = checkpoint ? `Observability rank at ${this.clock.timeAt(t)}: ${checkpoint.rank.join(" of ")}.` : "";
+    if (checkpoints.length) return this.robotLinks.at(index);
     const links = losses.findLast((each) => each.t <= t)?.links ?? [];
     return links.map(([from, to, fraction]) => ({ from, to, state: lossState(fraction) }));
   }

@@ -10,16 +10,22 @@ function percentRange(shares) {
 }
 
 /** Show the team's headline figures, except those that are unknown. `worldShares` has one for each robot. */
-function showFigures(summary, worldShares) {
+function showFigures(summary, worldShares, isWorldFirst) {
   const { team } = summary;
   const cpuTimes = Object.values(summary.egos).map((ego) => ego.tick_ms.median).filter((value) => value != null);
-  const figures = [
-    [fixed(team.position_rmse_m, 2, " m"), "position RMSE"],
-    [fixed(team.heading_rmse_deg, 1, "°"), "heading RMSE"],
-    [percent(team.tracked_fraction), "of peers located"],
-    [percentRange(Object.values(worldShares)), "of the time with a world pose"],
+  const relative = summary.world ? "relative " : "";
+  const ofWorld = [
     [fixed(summary.world?.position_rmse_m, 2, " m"), "world RMSE"],
+    [percentRange(Object.values(worldShares)), "of the time with a world pose"],
+  ];
+  const ofPeers = [
+    [fixed(team.position_rmse_m, 2, " m"), `${relative}position RMSE`],
+    [fixed(team.heading_rmse_deg, 1, "°"), `${relative}heading RMSE`],
+    [percent(team.tracked_fraction), "of peers located"],
     [percent(team.coverage_95), "in 95 % ellipse"],
+  ];
+  const figures = [
+    ...(isWorldFirst ? [...ofWorld, ...ofPeers] : [...ofPeers, ...ofWorld]),
     [cpuTimes.length ? fixed(cpuTimes.reduce((a, b) => a + b) / cpuTimes.length, 1, " ms") : "–", "CPU per update"],
   ];
   $("figures").append(...figures.filter(([value]) => value !== "–").map(([value, label]) => element("div", {}, element("b", {}, value), element("span", { className: "note" }, label))));
