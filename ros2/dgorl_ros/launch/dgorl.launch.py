@@ -1,6 +1,6 @@
 """Start one robot's DGORL agent, and optionally RViz.
 
-Example: ros2 launch dgorl_ros dgorl.launch.py robot:=r1 team:=team.yaml key:=r1.key topic_map:=map.yaml rviz:=true
+Example: ros2 launch dgorl_ros dgorl.launch.py robot:=r1 team:=team.yaml key:=r1.key topic_map:=topics.yaml rviz:=true
 """
 
 from pathlib import Path

@@ -85,7 +85,7 @@ class EstimationOptions:
     """Print the summary to stdout as one JSON object."""
     research: OmitArgPrefixes[ResearchOptions] = ResearchOptions()
     robot_radius: Annotated[float, arg(metavar="METERS")] = NAV2_RADIUS_M
-    """The radius of a robot, for which the report marks the passages of a map that are too narrow."""
+    """The radius of a robot, for which the report marks the passages of a site map that are too narrow."""
 
     def settings(self) -> dict[str, Any]:
         """Return the settings that were given as flags. Raises ConfigurationError if one is malformed."""

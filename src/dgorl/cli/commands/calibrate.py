@@ -41,7 +41,7 @@ class Options:
     log: LogArgument
     """A log, with or without ground truth, or a .csv table with the columns distance (m) and rssi (dBm)."""
     map: TopicMap = None
-    """A map.yaml that assigns the topics and fields of a ROS bag. By default they are detected."""
+    """The topic map, which assigns the topics and fields of a ROS bag. By default they are detected."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""
     truth: File = None

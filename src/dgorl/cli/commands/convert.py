@@ -47,7 +47,7 @@ class Options:
     estimates: Folder = None
     """Results of `dgorl run` to include in an MCAP file. By default, they are computed with the log's settings."""
     map: TopicMap = None
-    """A map file that assigns the topics and fields of a ROS bag. By default, the map is inferred."""
+    """The topic map, which assigns the topics and fields of a ROS bag. By default, it is inferred."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""
     json: bool = False
@@ -102,7 +102,7 @@ def main(options: Options) -> None:
 
 def _convert_map(options: Options) -> None:
     if options != Options(options.log, options.out, NAV2, json=options.json):
-        raise DgorlError("command line: --to nav2 converts a map and no log; remove all other options but --json")
+        raise DgorlError("command line: --to nav2 converts a site map and no log; remove all other options but --json")
     site_map = read_map(options.log)
     with new_path(options.out, remedy=REMEDY) as folder:
         folder.mkdir()

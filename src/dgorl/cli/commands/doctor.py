@@ -64,7 +64,7 @@ class Options:
     log: Positional[Annotated[Path | None, arg(metavar="[LOG]", help_behavior_hint="")]] = None
     """A log in any format that `dgorl run` reads."""
     map: TopicMap = None
-    """A map file that assigns the topics of a ROS bag to robots and sensors. By default, they are detected."""
+    """The topic map, which assigns the topics of a ROS bag to robots and sensors. By default, they are detected."""
     msgs: Folder = None
     """A folder of .msg files for message types that a ROS bag does not define."""
     team: File = None

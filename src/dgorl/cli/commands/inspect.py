@@ -2,7 +2,7 @@
 
 Examples:
   dgorl inspect recording.mcap
-  dgorl inspect recording.mcap --write map.yaml
+  dgorl inspect recording.mcap --write topics.yaml
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from dgorl.logs.contents import Series, contents
 from dgorl.logs.convert.recorded import is_exported_log, topic_uses
 
 NEW_FILE = "give --write the name of a new file"
-NEEDS_NO_MAP = "DGORL wrote this bag, so run it without a topic map. This map may leave out some of its measurements."
+NEEDS_NO_MAP = "DGORL wrote this bag, so run it without a topic map. This one may leave out some of its measurements."
 WIDE_TERMINAL = 100
 """A terminal of this width has room for the full names of message types."""
 
@@ -98,9 +98,9 @@ def main(options: Options) -> None:
     for line in (*found.notes, *unread, *(f"Open: {question}." for question in questions)):
         print_line(out, line)
     if options.write is not None and found.is_export:
-        print_line(out, f"Map: {options.write}.")
+        print_line(out, f"Topic map: {options.write}.")
     elif options.write is not None:
-        print_line(out, f"Map: {options.write}; use it with `dgorl run BAG --topic-map {options.write}`.")
+        print_line(out, f"Topic map: {options.write}; use it with `dgorl run BAG --topic-map {options.write}`.")
 
 
 def _bag(options: Options) -> _Contents:

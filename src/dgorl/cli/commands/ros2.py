@@ -1,12 +1,12 @@
 """Run one robot's agent as a ROS 2 node that reads sensor topics and publishes the pose of each peer.
 
-The map assigns topics to sensors, as it does for bags. `dgorl inspect BAG --write map.yaml` creates one.
+The topic map assigns topics to sensors, as for bags. `dgorl inspect BAG --write topics.yaml` creates one.
 After --ros-args, each option can also be given as a ROS parameter, with underscores instead of hyphens.
 
 Examples:
-  dgorl ros2 --robot r1 --team team.yaml --key r1.key --topic-map map.yaml
-  dgorl ros2 --robot r1 --team team.yaml --topic-map map.yaml --local tcp/127.0.0.1:7448
-  dgorl ros2 --robot r2 --team team.yaml --topic-map map.yaml --localizer
+  dgorl ros2 --robot r1 --team team.yaml --key r1.key --topic-map topics.yaml
+  dgorl ros2 --robot r1 --team team.yaml --topic-map topics.yaml --local tcp/127.0.0.1:7448
+  dgorl ros2 --robot r2 --team team.yaml --topic-map topics.yaml --localizer
 """
 
 from __future__ import annotations

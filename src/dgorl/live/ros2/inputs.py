@@ -297,7 +297,9 @@ class Inputs:
             except LogError as error:
                 subscription.handlers = [other for other in subscription.handlers if other is not handler]
                 fields = {"topic": topic, "why": str(error)}
-                log.error("a topic is ignored because it does not fit the map", extra={"fields": fields, "kind": topic})
+                log.error(
+                    "a topic is ignored because it does not fit the topic map", extra={"fields": fields, "kind": topic}
+                )
             except Exception:
                 skipped[f"message on {topic} that caused an internal error"] += 1
                 log.exception("a message caused an internal error; please report it", extra={"kind": topic})
@@ -328,7 +330,7 @@ class Inputs:
         if abs(delay_s) > largest + self._settings.resolution():
             log.warning(
                 "timestamps differ from arrival times, and are shifted only if steadily by more than 2 s; "
-                "if the driver uses another clock, set `stamps: log` in the map",
+                "if the driver uses another clock, set `stamps: log` in the topic map",
                 extra={"fields": {"topic": topic, "arrives_after_s": round(delay_s, 3)}, "kind": topic},
             )
 
@@ -346,6 +348,6 @@ class Inputs:
         missing += [topic for topic in silent if "{" in topic or self.is_needed(topic)]
         if missing:
             log.warning(
-                "topics in the map have no publisher yet; check their names and ROS_DOMAIN_ID",
+                "topics in the topic map have no publisher yet; check their names and ROS_DOMAIN_ID",
                 extra={"fields": {"topics": missing}},
             )

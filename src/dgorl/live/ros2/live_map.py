@@ -61,12 +61,12 @@ def read_live_map(
     bag_map = read_map(path)
     for name in bag_map.robots:
         if name not in team:
-            remedy = nearest(name, team) or "; remove it from the map if it was retired"
+            remedy = nearest(name, team) or "; remove it from the topic map if it was retired"
             why = str(bag_map.error(f"robots.{name}", f"is not in the team file{remedy}"))
             log.warning("a robot of the topic map is ignored", extra={"fields": {"why": why}, "kind": why})
     needs_odometry = robot != WORLD and robot not in tags
     if needs_odometry and (robot not in bag_map.robots or bag_map.robots[robot].odometry is None):
-        problem = f"the map has no odometry topic for {robot}. Add `{robot}: {{odometry: /odom}}` under `robots`."
+        problem = f"the topic map has no odometry topic for {robot}. Add `{robot}: {{odometry: /odom}}` under `robots`."
         raise LogError(path, bag_map.lines.get("robots"), problem)
 
     def resolved(entry: Robot) -> Robot:
@@ -100,8 +100,8 @@ def is_own_topic(bag_map: BagMap, robot: str, topic: str) -> bool:
 def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
     """Return the robot's own topics that follow from the topic map alone, with the most likely type of each.
 
-    The placeholders ``{from}`` and ``{to}`` are replaced by the robots' names and by the sensor IDs that the map lists
-    for them.
+    The placeholders ``{from}`` and ``{to}`` are replaced by the robots' names and by the sensor IDs that the topic map
+    lists for them.
     """
     ids = {text: name for name, entry in bag_map.robots.items() for text in (name, *entry.tags)}
     # The gateway finds the topics of a large site by discovery, because most pairs are never measured.

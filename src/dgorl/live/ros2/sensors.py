@@ -200,7 +200,7 @@ class TopicSensor:
         if (since := self._late_since) is None:
             return faults
         symptom = f"arrives {self.reader.clock.backlog_ns * 1e-9:.1f} s late"
-        advice = "reduce the CPU load; if the driver uses another clock, set `stamps: log` in the map"
+        advice = "reduce the CPU load; if the driver uses another clock, set `stamps: log` in the topic map"
         return [
             *faults,
             SensorFault(self._robot, f"topic {self._topic}", since, symptom, "its timestamps are kept", advice),

@@ -147,7 +147,7 @@ def align_clocks(streams: Mapping[str, StreamTimes], all_pairs: Callable[[str], 
             clocks.shifts[name] = round(difference * 1e9)
             clocks.notes.append(
                 f"The timestamps of {name} are {abs(difference):.2f} s {'behind' if difference > 0 else 'ahead of'} "
-                "the others, so they were shifted. To keep them, set `stamps: header` in a map."
+                "the others, so they were shifted. To keep them, set `stamps: header` in a topic map."
             )
         else:
             clocks.notes.append(f"The header timestamps of {name} jump or drift, so its recording times are used.")
@@ -186,7 +186,7 @@ def _keep_headers(streams: Mapping[str, StreamTimes], steps: Mapping[int, int], 
     if unusable and not trust:
         raise RecorderClockError(
             f"the {what}, and {unusable[0]} has no header timestamps that agree with the others; "
-            "split the bag there, or set `stamps: header` in a map to keep all timestamps as they are"
+            "split the bag there, or set `stamps: header` in a topic map to keep all timestamps as they are"
         )
     return Clocks(dict.fromkeys(delays, 0), notes=[f"The {what}, so the header timestamps are used."])
 

@@ -63,7 +63,7 @@ class FixReader:
         is_declared = frame == (self.source.frame or "").lstrip("/")
         if not self.is_gnss and not is_declared and is_drifting_frame(frame, self._tree.odometry_parent):
             remedy = (
-                f"name a topic in the map's frame, or set `frame: {brief(frame)}` for this fix if all robots share it"
+                f"name a topic in the world frame, or set `frame: {brief(frame)}` for this fix if all robots share it"
             )
             self._skipped[f"fix in the odometry frame {quoted(frame)} on {self.source.topic}; {remedy}"] += 1
             return None

@@ -62,7 +62,7 @@ class GyroReader:
     def _find_mounting(self, message: Any) -> None:
         frame = message.header.frame_id
         if self._source.up is not None:
-            self._set_up(np.array(self._source.up), "the map")
+            self._set_up(np.array(self._source.up), "the topic map")
         elif (pose := self._tree.pose_in_base(frame)) is not None:
             is_base_frame = np.array_equal(pose, np.eye(len(pose)))  # The base frame is found even without TF.
             self._set_up(pose[2, :3], "its frame, which is the robot's base frame" if is_base_frame else "TF")

@@ -52,7 +52,9 @@ class InitialPoseReader:
     def _convert(self, message: Any, stamp: float) -> Fix:
         if (frame := frame_of(message).lstrip("/")) != self._frame:
             found = f"its frame is {quoted(frame)}" if frame else "it has no frame"
-            remedy = f"set RViz's fixed frame to {quoted(self._frame)}, or give `initial_pose` a `frame` in the map"
+            remedy = (
+                f"set RViz's fixed frame to {quoted(self._frame)}, or give `initial_pose` a `frame` in the topic map"
+            )
             raise MeasurementError(f"{found}; {remedy}")
         pose = message.pose.pose
         x = float(pose.position.x)

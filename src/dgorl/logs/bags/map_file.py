@@ -51,7 +51,7 @@ LISTS = "a list of IDs such as [1, 2], or a mapping from IDs to antenna position
 def read_map(path: Path) -> BagMap:
     """Read a topic map file of any released version. Raises LogError with the line of the wrong key."""
     if not path.exists():
-        raise LogError(path, None, "no such file; `dgorl inspect BAG --write map.yaml` creates one")
+        raise LogError(path, None, "no such file; `dgorl inspect BAG --write topics.yaml` creates one")
     try:
         data, node = plain_yaml(text_of(path))
     except PlainYamlError as error:
@@ -101,7 +101,9 @@ class _Reader:
         if type(version) is not int or version < 1:
             raise self._error("version", f"must be a whole number from 1 to {MAP_VERSION}, got {brief(repr(version))}")
         if version > MAP_VERSION:
-            raise self._error("version", f"is {version}, but this DGORL reads maps up to {MAP_VERSION}; upgrade DGORL")
+            raise self._error(
+                "version", f"is {version}, but this DGORL reads topic maps up to {MAP_VERSION}; upgrade DGORL"
+            )
 
     def _error(self, key: str, what: str) -> LogError:
         return LogError(self.path, self.lines.get(key), f"{quoted(key)} {what}" if key else what)

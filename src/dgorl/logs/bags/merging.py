@@ -81,7 +81,8 @@ def merge_files(files: Sequence[StorageFile], unread: dict[str, str]) -> Merged:
         if (gap := (recording.start - end) * 1e-9) > SESSION_GAP_S:
             merged.questions.append(
                 f"{recording.files[0].name} starts {gap:,.0f} s after {latest.files[-1].name} ends. If these are "
-                "separate experiments, give one of them. If the robots' clocks differed, set `time_offset` in a map"
+                "separate experiments, give one of them. If the robots' clocks differed, "
+                "set `time_offset` in a topic map"
             )
         if recording.end > end:
             end, latest = recording.end, recording
@@ -107,7 +108,7 @@ def merge_files(files: Sequence[StorageFile], unread: dict[str, str]) -> Merged:
     else:
         merged.notes.append(
             f"{len(recordings)} bags were combined, assuming that the clocks of their recorders were synchronized. "
-            "If they were not, set `time_offset` in a map."
+            "If they were not, set `time_offset` in a topic map."
         )
     return merged
 

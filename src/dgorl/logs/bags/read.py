@@ -43,7 +43,7 @@ LISTED_TOPICS = 12
 class BagOptions:
     """Options for reading a bag.
 
-    ``map`` is a topic map file; without it, the map is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
+    ``map`` is a topic map; without it, one is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
     further bags of the same experiment, such as those of the other robots. ``config`` is a file of settings, which may
     declare anchors as beacons, and tags.
     """
@@ -77,7 +77,7 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
             bag_map = guessed.map
             account.notes += _inferences(bag, bag_map)
             account.unread |= _unknown_radios(bag, bag_map) | guessed.passed_over
-        size_limits.ROBOTS.check(len(bag_map.robots), bag_map.path, "name fewer robots in a map")
+        size_limits.ROBOTS.check(len(bag_map.robots), bag_map.path, "name fewer robots in a topic map")
         if options.config is not None:
             bag_map = with_configured_antennas(bag_map, Configuration(**members))
         return apply_map(bag, replace(bag_map, beacons={**bag_map.beacons, **beacons}), account, options)[0]
@@ -224,16 +224,16 @@ def _unknown_radios(bag: Bag, bag_map: BagMap) -> dict[str, str]:
             if topic.type not in bag.definitions:
                 reasons[name] = f"the bag does not define {topic.type}; give its .msg files with --msgs DIR"
             elif not bag_map.readings:
-                reasons[name] = f"{topic.type} is not a known range message; name its fields in a map"
+                reasons[name] = f"{topic.type} is not a known range message; name its fields in a topic map"
     return reasons
 
 
 def _unused_note(bag: Bag, topics: Sequence[str]) -> str:
     """Return a note that lists the unused topics. Range and IMU topics come first, because users expect their use."""
     reasons = {
-        message_types.RANGE: " (obstacle sensor, or not in the map)",
-        message_types.NAV_SAT_FIX: " (GNSS is used only if a map names it as a robot's `fix`)",
-        message_types.IMU: " (the odometry is already fused, another IMU is used, or not in the map)",
+        message_types.RANGE: " (obstacle sensor, or not in the topic map)",
+        message_types.NAV_SAT_FIX: " (GNSS is used only if a topic map names it as a robot's `fix`)",
+        message_types.IMU: " (the odometry is already fused, another IMU is used, or not in the topic map)",
     }
     ordered = sorted(topics, key=lambda name: bag.topics[name].type not in reasons)
     groups: dict[str, list[str]] = defaultdict(list)

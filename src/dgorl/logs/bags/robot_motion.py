@@ -25,7 +25,9 @@ from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.steps import convert_recording
 
-WRITE_A_MAP = "`dgorl inspect BAG --write map.yaml` writes a map to edit, and `--topic-map map.yaml` applies it"
+WRITE_A_MAP = (
+    "`dgorl inspect BAG --write topics.yaml` writes a topic map to edit, and `--topic-map topics.yaml` applies it"
+)
 
 
 class Stream(NamedTuple):
@@ -120,14 +122,14 @@ class RobotMotion:
         try:
             rows, geometry = self._trajectories["truth"].truth(self._account.skipped)
         except TrajectoryError as error:
-            self._account.unread[source.topic] = f"{error} (map key `robots.{self._name}.truth`)"
+            self._account.unread[source.topic] = f"{error} (topic map key `robots.{self._name}.truth`)"
             return None
         self._account.notes += geometry.notes
         return rows if len(rows) else None
 
     def yaw_rates(self) -> list[YawRate]:
         """Return the gyro samples in time order."""
-        if self.robot.imu is not None and self.gyro is not None and self.gyro.mounting not in (None, "the map"):
+        if self.robot.imu is not None and self.gyro is not None and self.gyro.mounting not in (None, "the topic map"):
             self._account.notes.append(f"The mounting of {self.robot.imu.topic} was taken from {self.gyro.mounting}.")
         averager = Averager()
         return [mean for sample in sorted(self._yaw_rates, key=attrgetter("stamp")) for mean in averager.add(sample)]

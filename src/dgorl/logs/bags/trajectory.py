@@ -164,7 +164,7 @@ class Trajectory:
             if source.axes or axes.named_convention(self.frames[0]):
                 notes.append(
                     f"{source.topic} ({' to '.join(filter(None, self.frames))}) was converted to REP 103 from the body "
-                    f"axes `{body.code}`. If that is wrong, set `axes` in a map."
+                    f"axes `{body.code}`. If that is wrong, set `axes` in a topic map."
                 )
         if source.vertical is not None:
             projection = axes.Projection.of(body.forward, np.array(source.vertical) / np.linalg.norm(source.vertical))

@@ -73,10 +73,10 @@ def test_stale_ranges_are_screened(tmp_path: Path) -> None:
 
 def test_an_unrecognized_radio_is_reported(tmp_path: Path) -> None:
     radio = Recorded("/ugv1/uwb_raw", team.START, message(team.types(), "std_msgs/msg/Float32", {"data": 3.0}))
-    assert "name its fields in a map" in read(tmp_path, [*odometry(), radio]).unread["/ugv1/uwb_raw"]
+    assert "name its fields in a topic map" in read(tmp_path, [*odometry(), radio]).unread["/ugv1/uwb_raw"]
 
 
 @pytest.mark.parametrize("topic", ["/beacon", "/site/anchors"])
 def test_an_unknown_topic_that_is_named_after_beacons_is_listed(tmp_path: Path, topic: str) -> None:
     log = read(tmp_path, [*odometry(["ugv1"]), record(topic, "std_msgs/msg/String", 1, {"data": "a1 4.2"})])
-    assert "name its fields in a map" in log.unread[topic]
+    assert "name its fields in a topic map" in log.unread[topic]

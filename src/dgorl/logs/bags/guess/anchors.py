@@ -46,7 +46,7 @@ def guess_tags(
         elif (ends := _beacon_in(bag, topic, beacons, named)) is not None:
             rules[topic] = replace(shape, topic=topic, of=_tag_in(ends[1], named, sole), to=ends[0])
         elif RADIO.search(topic):
-            passed_over[topic] = "it does not name exactly one of the `beacons`; give `from` and `to` in a map"
+            passed_over[topic] = "it does not name exactly one of the `beacons`; give `from` and `to` in a topic map"
     rules, anchors = with_anchor_roles(bag, rules, beacons, ()), beacon_ids(beacons)
     senders: dict[str, str | None] = {}
     for topic, rule in rules.items():

@@ -100,7 +100,7 @@ def guess_robots(
         own = own or [source for source in shared_truth.get(name, ()) if source != PoseSource(source.topic)]
         own = own or [PoseSource(topic) for topic in poses if topic not in used and name in topic.split("/")]
         if len(own) > 1:
-            passed_over |= {s.topic: f"{name} has several ground truth topics; choose one in a map" for s in own}
+            passed_over |= {s.topic: f"{name} has several ground truth topics; choose one in a topic map" for s in own}
         imu = _imu(bag, named({types.IMU}), name, odometry)
         if imu is not None and FUSED.search(sources[0].topic.replace(f"/{name}/", "/")):
             imu = None

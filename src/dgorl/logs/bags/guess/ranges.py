@@ -56,7 +56,9 @@ def guess_ranges(
             rule = replace(rule, of=sender)
         if rule.of is None and "{from}" not in rule.topic:
             if bag.topics[topic].type != RANGE or RADIO.search(topic):
-                passed_over[topic] = "it is unclear which two robots its ranges connect; give `from` and `to` in a map"
+                passed_over[topic] = (
+                    "it is unclear which two robots its ranges connect; give `from` and `to` in a topic map"
+                )
         else:
             rules[topic] = rule
     rules = with_anchor_roles(bag, _without_sensor_arrays(rules, robots), beacons, robots)
