@@ -1,4 +1,4 @@
-"""Draw the figures of docs/concepts.md, and two views of the report, into docs/images. Those need Chromium."""
+"""Draw the estimates in docs/concepts.md, and two views of the report, into docs/images. Those need Chromium."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable
-from math import cos, hypot, pi, sin
+from math import cos, hypot, sin
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -15,38 +15,13 @@ from playwright.sync_api import sync_playwright
 
 from dgorl import Configuration, Displacement, Estimate, Localizer, Range
 from dgorl.plotting.live import draw_live
-from dgorl.plotting.style import GREY, colors_of, picture
+from dgorl.plotting.style import picture
 from dgorl.se2 import between, compose, exp
 
 IMAGES = Path(__file__).parents[1] / "images"
 STEP = 0.5
 COVARIANCE = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-4)
 Twist = Callable[[float], tuple[float, float]]
-
-
-def frames(path: Path) -> None:
-    """Draw a peer's pose in the body frame of the ego robot."""
-    color = colors_of(["r1", "r2"])
-    peer = np.array([3.0, 1.6, 0.9])
-    with picture(path, 5.2, 3.2) as figure:
-        axes = figure.add_axes((0.02, 0.02, 0.96, 0.96))
-        arrow = {"arrowstyle": "-|>", "lw": 1.4, "shrinkA": 0, "shrinkB": 0}
-        for name, (x, y, theta), length in (("r1", (0.0, 0.0, 0.0), 1.6), ("r2", peer, 1.1)):
-            for turn, label in ((theta, "x: forward"), (theta + pi / 2, "y: left")):
-                tip = x + length * cos(turn), y + length * sin(turn)
-                axes.annotate("", tip, (x, y), arrowprops={**arrow, "color": color[name]})
-                axes.annotate(label, tip, (3, 3), textcoords="offset points", color=color[name], fontsize=8)
-            axes.plot(x, y, "o", ms=11, color=color[name])
-            axes.annotate(name, (x, y), (-14, -12), textcoords="offset points", color=color[name], weight="bold")
-        dashes = {"color": GREY, "lw": 0.9, "ls": (0, (4, 3))}
-        axes.plot([0, peer[0], peer[0]], [0, 0, peer[1]], **dashes)
-        axes.plot([peer[0], peer[0] + 1.3], [peer[1], peer[1]], **dashes)
-        angle = np.linspace(0, peer[2], 20)
-        axes.plot(peer[0] + 0.6 * np.cos(angle), peer[1] + 0.6 * np.sin(angle), color="black", lw=1.2)
-        for word, place in (("x", (2.3, -0.28)), ("y", (3.1, 0.7)), ("θ", (3.72, 1.8))):
-            axes.annotate(word, place, fontsize=13, style="italic")
-        axes.set(aspect="equal", xlim=(-0.6, 5.0), ylim=(-0.5, 3.0))
-        axes.axis("off")
 
 
 def two_robots(first: Twist, second: Twist, until: float = 40.0) -> Estimate:
@@ -112,7 +87,7 @@ def decisions(path: Path) -> None:
 
 
 def main() -> None:
-    for draw in (frames, observable, report, decisions):
+    for draw in (observable, report, decisions):
         draw(IMAGES / f"{draw.__name__}.png")
 
 
