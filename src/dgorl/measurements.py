@@ -332,8 +332,9 @@ class Fix:
 
     A fix up to 10 s before the robot's odometry begins is its initial pose.
 
-    A pose that is set ``by_operator`` needs a heading. It is fused if it agrees with the estimate, and otherwise
-    replaces it. If a healthy source contradicts it, the robot must stand until that dispute is settled.
+    A pose that is set ``by_operator`` needs a heading. It is fused if it agrees with the estimate. If healthy fixes or
+    anchors contradict it, it is held back, and the robot's verdict is ``pose_disputed``. Any other such pose replaces
+    the estimate.
     """
 
     robot: str

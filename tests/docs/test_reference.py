@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import runpy
 from dataclasses import fields, is_dataclass
+from math import inf
 from pkgutil import resolve_name
 from types import SimpleNamespace
 
@@ -13,8 +14,10 @@ import pytest
 import dgorl
 from dgorl.cli.main import COMMANDS, EXIT_CODES, main
 from dgorl.configuration import Correction
+from dgorl.estimator.sensors.models import PARAMETERS
 from dgorl.evaluation import output
 from dgorl.live.telemetry.report import Peer
+from dgorl.sensing.kinds import BY_NAME
 from tests.docs.pages import ROOT
 
 REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))
@@ -89,3 +92,21 @@ def test_every_column_of_the_results_is_named() -> None:
 def test_no_guide_or_reference_sends_its_reader_to_a_source_file() -> None:
     link = re.compile(r"\]\([./]+(src|cpp)/")
     assert not [page.name for page in ROOT.glob("docs/*/*.md") if link.search(page.read_text("utf-8"))]
+
+
+def test_every_calibration_parameter_is_defined() -> None:
+    _, section = (ROOT / "docs/how-to/calibrate.md").read_text("utf-8").split("## Online calibration")
+    rows = (line.split("|")[1] for line in section.splitlines() if line.startswith("| `"))
+    defined = {name for row in rows for name in re.findall(r"`(\w+)`", row)}
+    estimated = {name for name, model in PARAMETERS.items() if model.odds < inf}
+    noises = {f"{name}_noise" for name in ("position", "heading", *BY_NAME)}
+    assert defined == estimated | noises
+
+
+def test_the_readme_is_short_and_has_the_measured_errors_of_world_poses() -> None:
+    readme = (ROOT / "README.md").read_text("utf-8")
+    results = (ROOT / "docs/results.md").read_text("utf-8")
+    assert len(readme.split()) < 900
+    for case in ("known initial poses", "unknown initial poses"):
+        (with_map,) = re.findall(rf"^\| {case.capitalize()} \| [\d.]+ → ([\d.]+) \|", results, re.MULTILINE)
+        assert f"{with_map} m from {case.split()[0]}" in readme
