@@ -151,7 +151,8 @@ class TeamFrame:
             return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
         if withheld := _WITHHELD.get(testimony.status):
             return withheld
-        if is_world and WORLD in estimate and self.fixed_since <= now:
+        has_any_origin = self.fixed_since <= now or view.configuration.site_map is not None
+        if is_world and WORLD in estimate and has_any_origin:
             return partial(find_site_pose, estimate[WORLD], jumps, limits)
         if is_world and WORLD in estimate:
             return partial(_through, finish, _Carrier(_ORIGIN, _CERTAIN, _CERTAIN), estimate[WORLD])
@@ -325,7 +326,7 @@ def _through(finish: _Finish, carrier: _Carrier, seen: PeerEstimate) -> TeamPose
 
 
 def find_site_pose(world: PeerEstimate, jumps: int, limits: StatusLimits) -> TeamPose | TeamFrameStatus:
-    """Return the ego's pose in a world frame that fixes give. Its origin may be anywhere, so no distance counts."""
+    """Return the ego's pose in the frame of fixes or of a map. Its origin may be anywhere, so no distance counts."""
     if world.status is Status.UNOBSERVABLE and world.reason_code is not ReasonCode.POSITION_UNCERTAIN:
         return _LOSSES.get(world.reason_code, TeamFrameStatus.NOT_LOCATED)
     pose, tangent = step_from(world, _CERTAIN)
