@@ -51,12 +51,14 @@ target_compile_options(dgorl_core PRIVATE -O3 -Wall -Wextra -Wpedantic)
 target_compile_options(dgorl_core PUBLIC -ffp-contract=off -fno-math-errno $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
 target_compile_definitions(dgorl_core PUBLIC EIGEN_DONT_PARALLELIZE EIGEN_DONT_VECTORIZE)
 
-# The core is compiled in three units of similar cost. Names in anonymous namespaces must be unique within a unit.
+# The core is compiled in four units. Names in anonymous namespaces must be unique within a unit.
 set_target_properties(dgorl_core PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(source IN LISTS core_sources)
   set(unit measurements)
   if(source MATCHES "/tracking/[^/]*$")
     set(unit tracker)
+  elseif(source MATCHES "/(map_search|obstacles)/[^/]*$")
+    set(unit map)
   elseif(source MATCHES "/(elimination|graph|solver)/[^/]*$")
     set(unit solver)
   endif()

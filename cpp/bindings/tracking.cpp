@@ -240,7 +240,12 @@ nb::tuple parameters_of(const Run& run) {
   std::vector<int> known, states;
   for (int k = 0; k < static_cast<int>(mixture.parameter_states.size()); ++k)
     if (mixture.state_of(k) != kNoState) known.push_back(k), states.push_back(mixture.state_of(k));
-  const auto [mean, covariance] = moments_of(mixture, states);
+  auto [mean, covariance] = moments_of(mixture, states);
+  for (const SourceModel& source : mixture.model->sources) {
+    const auto k = std::find(known.begin(), known.end(), source.obstacle_excess) - known.begin();
+    if (k < mean.size())
+      covariance(k, k) += mixture.obstacle_size.classes.variance_of_size(source.site->statistics);
+  }
   return nb::make_tuple(known, to_numpy(mean), to_numpy(covariance));
 }
 
@@ -391,6 +396,12 @@ Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_a
   return Tracker(std::move(track));
 }
 
+Tracker with_excess_classes(const Run& run, const ExcessClasses& classes) {
+  Track track = *run.track;
+  replace_excess_classes(track.mixture, classes);
+  return Tracker(std::move(track));
+}
+
 nb::object faults_of(nb::handle residuals, std::size_t members, double fault_cost) {
   const Argument<double> rows("residuals", residuals, {kAny, 8});
   std::vector<std::pair<LinkKey, Innovation>> series;
@@ -450,6 +461,8 @@ void bind_tracking(nb::module_& m) {
       .def("pose_origins", &pose_origins)
       .def("with_source", &with_source, "member"_a, "has_heading"_a)
       .def("with_pose_origin", &with_pose_origin, "member"_a, "by_operator"_a, "is_awaited"_a)
+      .def("excess_classes", [](const Run& run) { return run.track->mixture.obstacle_size.classes; })
+      .def("with_excess_classes", &with_excess_classes, "classes"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

@@ -643,6 +643,51 @@ class Site:
     def __init__(self, statistics: object, map: ObstacleGrid) -> None: ...
 
 @final
+class ExcessClasses:
+    """The evidence for each size that the excess of a site's obstacles may have."""
+
+@final
+class Cloud:
+    """The particles of one robot's world pose. They never change."""
+
+    def __len__(self) -> int: ...
+    @property
+    def travel(self) -> float:
+        """How far the robot has driven since its search began, in meters."""
+    @property
+    def misfit(self) -> float:
+        """By how many nats the particles have recently predicted the walls and the ranges worse than chance."""
+    def modes(self) -> list[tuple[float, _Array, _Array]]:
+        """Return the probability, the pose (3,) and the covariance (3, 3) of each mode, the likeliest first."""
+    def share_near(self, pose: Sequence[float], distance: float, angle: float) -> float:
+        """Return the probability of the poses within a distance in meters and an angle in radians of a world pose."""
+
+@final
+class MapSearch:
+    """The measurements from ``low`` to ``now`` seconds of a component with a site, for the search on its map.
+
+    The members with a world pose have their estimated paths, and each searched one has that of its odometry.
+    """
+
+    def __init__(self, tuning: object, component: Component, low: float, now: float) -> None: ...
+    def run(
+        self,
+        member: int,
+        earlier: Cloud | None,
+        first: int,
+        peers: Sequence[tuple[float, bool]],
+        with_wheels: Sequence[float],
+        with_gyro: Sequence[float],
+        start_bias_sigma: float,
+        excess: ExcessClasses,
+        seed: int,
+    ) -> tuple[Cloud | None, ExcessClasses]:
+        """Follow a member from the keyframe ``first`` to its newest one. There is no cloud while its area is too large.
+
+        ``peers`` has the σ of each member's world position, or infinity, and whether its earlier ranges are new.
+        """
+
+@final
 class Border:
     """Adds p calibration parameters to the variables of a graph. It modifies that graph, which nothing else may use.
 
@@ -773,6 +818,9 @@ class TrackerRun:
         """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
+    def excess_classes(self) -> ExcessClasses: ...
+    def with_excess_classes(self, classes: ExcessClasses) -> Tracker:
+        """Return a tracker whose mean excess of an obstacle follows these classes."""
     def recall(self, estimates: Sequence[tuple[int, float, float, float]]) -> Tracker:
         """Return a tracker that starts with earlier estimates of the parameters that have had no effect yet.
 

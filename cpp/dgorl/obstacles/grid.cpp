@@ -14,6 +14,7 @@ constexpr double kLargestSpeck = 0.3;
 constexpr double kLeastGap = 0.3;
 // The ratio of these distances between neighboring cells is near the square root of two.
 constexpr int kStraightStep = 3, kDiagonalStep = 4;
+constexpr double kSafeShare = 0.94;  // The true distance is at least this share of theirs.
 
 // Returns the shares of a line at which it enters and leaves the box from zero to `size`.
 std::pair<double, double> clip_to_box(const Vector2& start, const Vector2& line, const Vector2& size) {
@@ -80,7 +81,7 @@ void ObstacleGrid::measure_clearances() {
 }
 
 double ObstacleGrid::clearance(const Vector2& position) const {
-  const Vector2 at = origin_.unrotate(position - origin_.position()) / resolution_;
+  const Vector2 at = to_cells(position);
   if (!at.allFinite()) return INFINITY;
   const Vector2 inside = at.cwiseMax(0.0).cwiseMin(Vector2(columns_ - 0.5, rows_ - 0.5));
   const double steps = clearances_[index(static_cast<int>(inside.x()), static_cast<int>(inside.y()))];
@@ -119,27 +120,64 @@ void ObstacleGrid::remove_specks() {
         for (const Cell& cell : find_speck({x, y})) is_solid_[index(cell.x(), cell.y())] = false;
 }
 
-int ObstacleGrid::count_between(const Vector2& from, const Vector2& to) const {
-  const Vector2 start = origin_.unrotate(from - origin_.position()) / resolution_;
+double ObstacleGrid::cells_to_solid(const Vector2& at) const {
+  const double to_edge = std::min({at.x(), at.y(), columns_ - at.x(), rows_ - at.y()});
+  if (!(to_edge > 0.0) || !at.allFinite()) return 0.0;
+  const double steps = clearances_[index(static_cast<int>(at.x()), static_cast<int>(at.y()))];
+  return std::min(steps / kStraightStep, to_edge);
+}
+
+// This is sphere tracing (Hart, The Visual Computer 1996), in steps of at least one cell.
+double ObstacleGrid::solid_length(const Vector2& from, const Vector2& to) const {
+  const Vector2 start = to_cells(from);
+  const Vector2 line = to_cells(to) - start;
+  const double length = std::min(line.norm(), 1.0 * rows_ + columns_);
+  double solid = 0.0;
+  for (double done = 0.0; done < length;) {
+    const double free = cells_to_solid(start + done / length * line);
+    if (free == 0.0) solid += std::min(length - done, 1.0);
+    done += std::max(kSafeShare * free - 1.0, 1.0);
+  }
+  return resolution_ * solid;
+}
+
+template <class Visit>
+bool ObstacleGrid::walk(const Vector2& from, const Vector2& to, const Visit& visit) const {
+  const Vector2 start = to_cells(from);
   const Vector2 line = origin_.unrotate(to - from) / resolution_;
-  if (!start.allFinite() || !line.allFinite()) return 0;
+  if (!start.allFinite() || !line.allFinite()) return false;
   const auto [enters, leaves] = clip_to_box(start, line, Vector2(columns_, rows_));
-  if (enters >= leaves) return 0;
+  if (enters >= leaves) return false;
   const double least_gap = kLeastGap / (to - from).norm();
   AxisWalk x(start.x(), line.x(), enters, columns_);
   AxisWalk y(start.y(), line.y(), enters, rows_);
-  const bool starts_inside = enters == 0.0 && is_solid_[index(x.cell, y.cell)];
-  int count = 0;
   double solid_until = -INFINITY;
   for (double share = enters; share < leaves && contains(x.cell, y.cell);) {
     if (is_solid_[index(x.cell, y.cell)]) {
-      count += share - solid_until > least_gap;
+      const bool is_around_start = share == 0.0 && solid_until < 0.0;
+      if (!is_around_start && share - solid_until > least_gap && !visit(share)) return false;
       solid_until = std::min(x.next, y.next);
     }
     share = x.next < y.next ? x.advance() : y.advance();
   }
-  const bool ends_inside = solid_until >= 1.0;
-  return std::max(count - starts_inside - ends_inside, 0);
+  return solid_until >= 1.0;
+}
+
+int ObstacleGrid::count_between(const Vector2& from, const Vector2& to) const {
+  int count = 0;
+  const bool ends_inside = walk(from, to, [&](double) { return ++count > 0; });
+  return std::max(count - ends_inside, 0);
+}
+
+std::vector<double> ObstacleGrid::find_entries(const Vector2& from, const Vector2& to,
+                                               std::size_t most) const {
+  const double length = (to - from).norm();
+  std::vector<double> entries;
+  walk(from, to, [&](double share) {
+    entries.push_back(share * length);
+    return entries.size() < most;
+  });
+  return entries;
 }
 
 }  // namespace dgorl

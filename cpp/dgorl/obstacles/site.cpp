@@ -49,7 +49,6 @@ Obstacles Site::between(const Vector2& a, const Vector2& b, double sigma) const 
   out.spread = statistics.mapped_spread * out.count + count_variance;
   out.travel = statistics.mapped_travel_m;
   out.is_mapped = true;
-  out.shows_excess = count_variance == 0.0 && sigma <= statistics.learning_sigma_m;
   return out;
 }
 

@@ -188,6 +188,7 @@ class Correction {
   }
 
   Verdict run() {
+    if (obstacles_.novelty > 0.0) weigh_classes();
     Recycled<Branch> branches;
     branches.reserve(4 * parents_.size());
     for (std::size_t k = 0; k < parents_.size(); ++k) add_branches(k, branches);
@@ -217,6 +218,15 @@ class Correction {
   struct Decay {
     double times, kept, run;
   };
+
+  // The classes get the error without anything that the link's own states have absorbed.
+  void weigh_classes() const {
+    const Hypothesis& h = mixture_.best();
+    const Expectation e = expect(mixture_, h, z_);
+    const double lasting = slow_variance(*mixture_.model, h, z_.source) + model_.link_offset;
+    const double variance = h.gaussian.variance(e.row) + e.second_order + z_.added_variance + noise(h, false);
+    weigh_excess_classes(mixture_, *model_.site, obstacles_, e.residual, variance + lasting);
+  }
 
   bool is_parked() const { return parked_ == gap_; }
   bool is_late() const { return mixture_.links[number_].stamp > z_.stamp; }
@@ -461,7 +471,6 @@ class Correction {
     u.variance += shared_second_order(h, b);
     inform_fault_test(h, b, u);
     apply(mixture_, h, u.cross, u.innovation, u.variance);
-    if (!obstacles_.present.shows_excess) hold_obstacle_excess(h, u);
     if (hides_rotation(h)) hold_rotation(h, u);
   }
 
@@ -513,15 +522,6 @@ class Correction {
     const double kept = std::max(parent.of_poses - square(moved) / u.variance, 0.0);
     h.links[number_].test.absorb(moved * u.innovation / u.variance / parent.unit,
                                  (kept + parent.expected.second_order) / square(parent.unit));
-  }
-
-  // Undoes the correction of the mean excess of an obstacle, unless `apply` has held all parameters.
-  void hold_obstacle_excess(Hypothesis& h, const KalmanUpdate& u) const {
-    const int state = mixture_.state_of(model_.obstacle_excess);
-    if (state == kNoState || !mixture_.model->learns) return;
-    std::vector<double> part(h.gaussian.size());
-    part[state] = u.cross[state];
-    h.gaussian.undo_update(part.data(), u.innovation, u.variance);
   }
 
   // Undoes the correction of the mean heading, which is the rotation of the formation in the shape frame.

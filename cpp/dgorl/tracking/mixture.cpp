@@ -282,6 +282,8 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
     for (int axis = 0; axis < 3; ++axis) states.push_back(there < 0 ? kNoState : pose_state(there, axis));
   }
   for (const int there : parameters_there) parameter_states.push_back(keep(other.state_of(there)));
+  for (const SourceModel& source : model->sources)
+    if (state_of(source.obstacle_excess) != kNoState) obstacle_size = other.obstacle_size;
   for (std::size_t k = 0; k < other.links.size(); ++k) {
     TrackedLink link = other.links[k];
     for (const int end : {1, 2}) link.key[end] = poses_here[link.key[end]];

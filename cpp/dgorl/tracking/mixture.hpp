@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "dgorl/faults/link_test.hpp"
+#include "dgorl/obstacles/excess.hpp"
 #include "dgorl/obstacles/map_matching.hpp"
 #include "dgorl/tracking/gaussian.hpp"
 #include "dgorl/tracking/model.hpp"
@@ -24,6 +25,13 @@ struct MapMatching {
   double travel = 0.0;    // since the last match [m]
   double count = 0.0;     // of its recent matches
   double failures = 0.0;  // in how many of them the map has not held
+};
+
+// What the ranges have shown about the size of the site's obstacles. See obstacles.hpp.
+struct ObstacleSize {
+  ExcessClasses classes = {};
+  // The likely size [m] and its mean square [m^2] at the last keyframe. They are zero before the first range.
+  double likely = 0.0, mean_square = 0.0;
 };
 
 // What the odometry of one member has shown so far.
@@ -249,6 +257,7 @@ struct Mixture {
   bool is_coasting = false;                 // whether only odometry moves it, and no measurement corrects it
   int resolving = 0;  // for how many more keyframes the budget has room for the parts of an unknown heading
   int scale_state = kNoState;  // within a step, a state that gives the log of the team's size
+  ObstacleSize obstacle_size = {};
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }

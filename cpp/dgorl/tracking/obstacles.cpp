@@ -51,11 +51,23 @@ Obstacles find_obstacles(const Mixture& mixture, const Observation& z, const Sou
   return source.site->between(a, b, std::max(sigma_a, sigma_b));
 }
 
-ObstacleExcess estimate_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source) {
-  const double typical = source.site->statistics.excess_m;
-  const int state = mixture.state_of(source.obstacle_excess);
-  if (state == kNoState) return {typical, 0.0};
-  return {typical + h.gaussian[state], h.gaussian.covariance(state, state)};
+ObstacleSize summarize(const ObstacleStatistics& statistics, const ExcessClasses& classes) {
+  return {classes, classes.likely_size(statistics), classes.mean_square_size(statistics)};
+}
+
+// Returns the prior variance [m^2] of the mean excess within a class of some size [m].
+double variance_within(const ObstacleStatistics& statistics, double size) {
+  return square(statistics.excess_sigma_m * size / statistics.excess_m);
+}
+
+// Where no range weighs the classes, the largest ones would widen every link for good.
+double variance_behind(const Mixture& mixture, const ObstacleStatistics& statistics,
+                       const Obstacles& obstacles) {
+  const ObstacleSize& known = mixture.obstacle_size;
+  const ObstacleSize size = known.likely > 0.0 ? known : summarize(statistics, known.classes);
+  const bool is_weighed = obstacles.is_mapped && mixture.model->learns;
+  const double of_classes = is_weighed ? size.mean_square : square(size.likely);
+  return (of_classes + variance_within(statistics, size.likely)) * obstacles.spread;
 }
 
 }  // namespace
@@ -70,27 +82,87 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
                                double moving) {
   const SourceModel& source = mixture.model->sources[z.source];
   if (!source.site) return {};
+  const ObstacleStatistics& statistics = source.site->statistics;
   LinkObstacles out;
   out.present = find_obstacles(mixture, z, source);
-  out.variance = estimate_excess(mixture, mixture.best(), source).variance_behind(out.present);
+  out.variance = variance_behind(mixture, statistics, out.present);
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;
+  const bool shows_classes = mixture.model->learns && out.present.is_mapped && out.present.count > 0.0;
+  out.novelty = shows_classes;
   if (!is_continued) return out;
   if (moving == 0.0) {  // A correction of the poses moves no obstacle onto a parked link.
     out.present = link.obstacles;
-    out.variance = link.obstacle_variance;
+    out.variance = std::max(variance_behind(mixture, statistics, out.present), link.obstacle_variance);
   }
   const double travel = moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
   out.covariance = std::exp(-travel / out.present.travel) * std::min(out.variance, out.earlier_variance);
-  out.run = std::min(count_sharing(out.present, travel), source.site->statistics.longest_run);
+  out.run = std::min(count_sharing(out.present, travel), statistics.longest_run);
+  out.novelty *= std::min(travel / statistics.excess_travel_m, 1.0);
   return out;
 }
 
 void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
                    const Obstacles& obstacles, Expectation& expected) {
-  expected.residual -= estimate_excess(mixture, h, source).mean * obstacles.count;
+  const int state = mixture.state_of(source.obstacle_excess);
+  expected.residual -= (source.site->statistics.excess_m + h.gaussian.value(state)) * obstacles.count;
   // A team that awaits its world pose takes the mean as given. Its errors must not correlate with that mean.
-  if (obstacles.is_mapped) expected.row.add(mixture.state_of(source.obstacle_excess), obstacles.count);
+  if (obstacles.is_mapped) expected.row.add(state, obstacles.count);
+}
+
+void weigh_excess_classes(Mixture& mixture, const Site& site, const LinkObstacles& obstacles, double error,
+                          double variance) {
+  const Obstacles& present = obstacles.present;
+  ExcessClasses::Values densities;
+  for (int k = 0; k < ExcessClasses::kCount; ++k)
+    densities[k] =
+        range_density(error, std::sqrt(variance), present, ExcessClasses::size_of(site.statistics, k));
+  mixture.obstacle_size.classes.weigh(site.statistics, densities, obstacles.novelty);
+}
+
+void adopt_excess_classes(Mixture& mixture, std::size_t number) {
+  const SourceModel& source = mixture.model->sources[number];
+  const int state = mixture.state_of(source.obstacle_excess);
+  if (!source.site || state == kNoState) return;
+  const ObstacleStatistics& statistics = source.site->statistics;
+  ObstacleSize& size = mixture.obstacle_size;
+  const double before = size.likely > 0.0 ? size.likely : statistics.excess_m;
+  size = summarize(statistics, size.classes);
+  if (size.likely == before) return;
+  // The offset of each link has absorbed what the mean has missed so far.
+  std::vector<double> direction(mixture.best().gaussian.size());
+  direction[state] = 1.0;
+  for (const TrackedLink& link : mixture.links)
+    if (link.offset != kNoState) direction[link.offset] = -link.obstacles.count;
+  const double prior = variance_within(statistics, before);
+  const double widening = std::max(variance_within(statistics, size.likely) - prior, 0.0);
+  for (Hypothesis& h : mixture.hypotheses) {
+    const double unmeasured = std::min(h.gaussian.covariance(state, state) / prior, 1.0);
+    h.gaussian.add_rank_one(direction.data(), unmeasured * (size.likely - before),
+                            square(unmeasured) * widening);
+  }
+}
+
+void replace_excess_classes(Mixture& mixture, const ExcessClasses& classes) {
+  for (std::size_t k = 0; k < mixture.model->sources.size(); ++k) {
+    const SourceModel& source = mixture.model->sources[k];
+    if (!source.site || !mixture.model->learns) continue;
+    mixture.activate(source.obstacle_excess);
+    mixture.obstacle_size.classes = classes;
+    adopt_excess_classes(mixture, k);
+  }
+}
+
+void recall_excess(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance) {
+  const ObstacleStatistics& statistics = source.site->statistics;
+  const ObstacleExcess estimate{statistics.excess_m + beyond_typical, variance};
+  mixture.obstacle_size = summarize(statistics, ExcessClasses::around(statistics, estimate));
+  const int state = mixture.activate(source.obstacle_excess);
+  for (Hypothesis& h : mixture.hypotheses) {
+    h.gaussian.fade(state, 0.0,
+                    std::min(variance, variance_within(statistics, mixture.obstacle_size.likely)));
+    h.gaussian[state] = beyond_typical;
+  }
 }
 
 double mean_clutter_variance(const Mixture& mixture, std::size_t source) {

@@ -1,5 +1,6 @@
 // The obstacles that the tracker expects on a link. On a site with a map, they follow obstacles/site.hpp.
-// On any other site, the tracker can only suspect clutter.
+// The classes of obstacles/excess.hpp give the variance of their excess, and the prior of the state that
+// holds its mean. On any other site, the tracker can only suspect clutter.
 //
 // Clutter is many thin obstacles, such as rows of racks. Each adds too little to a range for its onset to
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale
@@ -20,7 +21,8 @@ struct LinkObstacles {
   // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
   // both.
   double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;
-  double run = 1.0;  // how many successive ranges share that part
+  double run = 1.0;      // how many successive ranges share that part
+  double novelty = 0.0;  // the share of an independent range as which this one weighs the classes
 
   // A state holds the sum of that part and of another error, which has a constant variance and keeps a share
   // of itself. Returns the factor on that state, and the variance that it gains.
@@ -35,6 +37,20 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
 // Adds the mean excess of some obstacles to what a hypothesis expects of a range from a source with a site.
 void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
                    const Obstacles& obstacles, Expectation& expected);
+
+// Weighs the classes of the excess by the `error` [m] of a range, whose other causes have a `variance` [m^2].
+void weigh_excess_classes(Mixture& mixture, const Site& site, const LinkObstacles& obstacles, double error,
+                          double variance);
+
+// Lets the mean excess follow its classes, as far as the ranges have not measured it. No expected range
+// changes.
+void adopt_excess_classes(Mixture& mixture, std::size_t source);
+
+// Takes over the classes of the excess, which other ranges of the site have weighed too.
+void replace_excess_classes(Mixture& mixture, const ExcessClasses& classes);
+
+// Starts the mean excess and its classes from an earlier estimate.
+void recall_excess(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance);
 
 // Returns the mean share by which clutter lengthens the ranges under a hypothesis.
 inline double clutter_excess(const TrackerModel& model, const Hypothesis& h) {

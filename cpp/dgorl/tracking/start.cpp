@@ -1,5 +1,6 @@
 // Starts a track, and lets new members join one. Both append poses to the state of every hypothesis.
 #include "dgorl/tracking/first_turn.hpp"
+#include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/tracker.hpp"
 #include "dgorl/tracking/trials.hpp"
 
@@ -81,6 +82,12 @@ Track join_track(const Track& earlier, const Continuation& continuation, Mixture
 void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {
   for (const Recalled& each : estimates) {
     if (mixture.state_of(each.parameter) != kNoState) continue;
+    const std::vector<SourceModel>& sources = mixture.model->sources;
+    const auto has_it = [&](const SourceModel& source) { return source.obstacle_excess == each.parameter; };
+    if (const auto source = std::find_if(sources.begin(), sources.end(), has_it); source != sources.end()) {
+      recall_excess(mixture, *source, each.mean, each.variance);
+      continue;
+    }
     const int state = mixture.activate(each.parameter);
     recall_turn_scale(mixture, each.parameter, each.variance);
     std::vector<double> gain(mixture.best().gaussian.size());

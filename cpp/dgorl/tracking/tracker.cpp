@@ -202,6 +202,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   for (std::size_t k = 0; k < component.sources.size(); ++k) {
     if (component.sources[k].type != FactorType::kRange) continue;
     widen_offsets(mixture, k);
+    adopt_excess_classes(mixture, k);
     if (is_driving && questions_clutter(mixture, keyframe)) try_other_clutter(mixture, k);
   }
   split_wide_hypotheses(mixture, speeds, time_of(keyframe));

@@ -14,6 +14,7 @@ from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.follower import Follower, left_out_of
 from dgorl.estimator.graph.component import Component
 from dgorl.estimator.life_cycle.robots import Robots
+from dgorl.estimator.map_search.clouds import MapSearch
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
@@ -39,6 +40,8 @@ class Checkpoint:
     stamp: float
     tracks: tuple[Track, ...] = ()
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
+    map_searches: Mapping[SegmentKey, MapSearch] = field(default_factory=dict, kw_only=True)
+    """The particles of each robot that has no world pose on a site with a map."""
     robots: Robots = field(default_factory=Robots)
     """The state of each robot in its life cycle."""
     world: WorldFrame = field(default_factory=WorldFrame)

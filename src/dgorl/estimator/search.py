@@ -15,12 +15,14 @@ from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.follower import left_out_of, merge_linked
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.graph.component import CoarsePose, Component, Step, single_component
+from dgorl.estimator.map_search.placing import passes_map
 from dgorl.estimator.parting import find_coarse_poses
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world_frame import select_in_world
 
 
 def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Failures) -> Checkpoint:
@@ -39,13 +41,16 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
         coarse = find_coarse_poses(checkpoint, view)
         found = _expand_trusted_first(checkpoint, unblocked, components, coarse, held)
         for component in _select_merged(found, components):
+            if not passes_map(checkpoint.map_searches, component, step.now):
+                continue
             started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
             if isinstance(started, Track):
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
     kept = _slide_new_windows(tracks, checkpoint.tracks, step)
     robots = report_fit(checkpoint.robots, sets, step.now)
-    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots)
+    on_map = {key: each for key, each in checkpoint.map_searches.items() if key not in select_in_world(kept)}
+    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots, map_searches=on_map)
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 

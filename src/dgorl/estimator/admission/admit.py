@@ -37,6 +37,7 @@ class Origin(Enum):
     """Where proposed poses come from."""
 
     SEARCH = "the search"
+    MAP = "the search on the site map"
     LINKS = "known or measured poses"
     FIXES = "fixes"
     OPERATOR = "an operator"
@@ -66,6 +67,7 @@ class Refusal(Enum):
     UNDETERMINED = "the measurements leave a pose undetermined"
     STRAYED = "the handover to the tracker ends far from them"
     TOO_UNCERTAIN = "they are too uncertain"
+    UNLIKELY_ON_MAP = "the particles on the site map lie elsewhere"
 
 
 class Accuracy(NamedTuple):

@@ -57,6 +57,8 @@ def hand_over(
     begin = max(floor(KEYFRAMES_PER_SECOND * (stamp - TRACKING.replay_s)), *firsts) / KEYFRAMES_PER_SECOND
     if earlier is not None:
         origin = earlier.rewound(begin, stamp - _kept_s(view))
+        if view.given.site_map is not None:  # The ranges of a replay alone would teach too small an excess.
+            origin = origin.with_excess_classes(earlier.excess_classes)
         kept = earlier.paths.keys() & component.sequences.keys()
         earlier = origin.without(origin.paths.keys() - kept)
     if earlier is not None:

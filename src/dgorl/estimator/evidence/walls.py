@@ -47,7 +47,7 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     site_map = site_map_of(step.view.given)
     if site_map is None:
         return checkpoint
-    records = {key: _continue_record(checkpoint, key) for key in _select_present(step)}
+    records = {key: _continue_record(checkpoint, key) for key in select_present(step)}
     track = find_track_of(checkpoint.tracks, WORLD_KEY)
     if track is None:
         return replace(checkpoint, world=replace(checkpoint.world, walls=records, off_map=frozenset()))
@@ -81,7 +81,7 @@ def _is_frame_refuted(sources: Set[SegmentKey], records: Mapping[SegmentKey, Wal
     return WallRecord().after_driving(0.0, places, 0.0).is_refuted
 
 
-def _select_present(step: Step) -> list[SegmentKey]:
+def select_present(step: Step) -> list[SegmentKey]:
     """Return the newest segment of each robot that has odometry in the sliding window."""
     keys = sorted(step.view.segments_within(step.low, step.now), key=lambda key: key.begin)
     return list({key.robot: key for key in keys if not key.beacon}.values())

@@ -98,6 +98,11 @@ def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: Segmen
     return merged
 
 
+def propose_world_pose(step: Step, world: Track, found: WorldPose) -> Proposal:
+    """Return the proposal that adds one robot to the ``world`` track."""
+    return _propose(step, _dead_reckon(step, found.key), found, with_covariance(step, world), [world])
+
+
 def with_covariance(step: Step, track: Track) -> Component:
     """Return a track's component with the covariance of its newest poses."""
     size = 3 * len(track.component.segments)

@@ -344,8 +344,17 @@ class ObstacleStatistics:
     """What racks and walls do to ranges. ``cpp/dgorl/obstacles/site.hpp`` describes the model."""
 
     excess_m: float = 0.2  # chosen
-    excess_sigma_m: float = 0.12  # chosen
-    """The prior of a site's mean excess of one obstacle. In a real hall, each loaded rack adds 0.22 to 0.25 m."""
+    excess_log_sigma: float = 1.0  # chosen
+    """The median and the logarithmic σ of the mean excess of one obstacle, over all sites.
+
+    Real chairs add 0.01 m, loaded racks 0.22 to 0.25 m, and the walls of an office about 0.7 m.
+    """
+    excess_sigma_m: float = 0.04  # chosen
+    """The σ of that mean within the class of the median. It is proportional to the size of the class."""
+    excess_travel_m: float = 6.0  # chosen
+    """A link weighs the classes once in this travel of both ends. Until then, it crosses the same obstacles."""
+    excess_memory: float = 100.0  # chosen
+    """The classes are weighed by so many of these counts, because a site has different parts."""
     mapped_spread: float = 2.0  # measured
     """The variance of one obstacle's excess, divided by its squared mean. Those racks have 1.9 to 3.1."""
     mapped_travel_m: float = 3.0  # chosen
@@ -354,8 +363,6 @@ class ObstacleStatistics:
     """The σ by which the rays scatter around each antenna, for errors of the map and of the poses."""
     largest_sigma_m: float = 3.0  # chosen
     """A world position that is less certain could lie in another aisle, so the map does not apply to it."""
-    learning_sigma_m: float = 0.5  # chosen
-    """Only world positions that are this certain show the mean excess."""
     clear_length_m: float = 3.0  # chosen
     spacing_m: float = 10.0  # chosen
     """Without a world pose, a link is clear up to the first length, and then meets an obstacle once in the second."""

@@ -196,6 +196,15 @@ class Track:
             core = core.start().with_pose_origin(self.members.index(key), by_operator, are_awaited)
         return replace(self, core=core)
 
+    @property
+    def excess_classes(self) -> _core.ExcessClasses:
+        """What the ranges have shown about the size of the obstacles on the site map."""
+        return self.core.start().excess_classes()
+
+    def with_excess_classes(self, classes: _core.ExcessClasses) -> Track:
+        """Return the track that has taken over what other ranges have shown about that size."""
+        return replace(self, core=self.core.start().with_excess_classes(classes))
+
     def without_world(self) -> Track | None:
         """Return the track of the relative poses alone, or None if there are none."""
         return self.part_with(set(self.component.segments))

@@ -1,0 +1,150 @@
+#include "dgorl/map_search/ranging.hpp"
+
+#include <algorithm>
+
+namespace dgorl::map_search {
+namespace {
+
+constexpr int kMostObstacles = 5;
+// The rays of a fan end this share of the blur apart, and each particle uses so many neighboring ones.
+constexpr double kRaySpacing = 0.7;
+constexpr int kRays = 3, kMostDirections = 4096;
+// The table of densities begins so many sigmas below zero. Its steps grow with the error, from this share of
+// a sigma on, so that its last entry lies at about 250 sigmas.
+constexpr double kShortestError = 5.0, kFirstStep = 0.25;
+constexpr int kEvenSteps = 48, kSteps = 128;
+constexpr double kStepGrowth = 0.3;
+
+// Rays in all directions from the located end of a range. Each is cast when the first particle needs it,
+// because that costs far less than one ray for each particle.
+class Fan {
+ public:
+  Fan(const Site& site, const Vector2& center, double reach)
+      : site_(site),
+        center_(center),
+        reach_(reach),
+        rays_(kRays * static_cast<std::size_t>(
+                          std::clamp(2.0 * kPi * reach / (kRays * kRaySpacing * site.statistics.blur_m), 8.0,
+                                     1.0 * kMostDirections / kRays))) {}
+
+  // Returns the number of obstacles on each ray that passes near a point, which is given from the center.
+  std::array<int, kRays> count_to(float x, float y) {
+    const float distance = std::sqrt(x * x + y * y);
+    const auto first = static_cast<std::size_t>(turn_of(x, y) * static_cast<float>(rays_.size()));
+    std::array<int, kRays> counts = {};
+    for (int k = 0; k < kRays; ++k)
+      for (const float entry : ray((first + k + rays_.size() - kRays / 2) % rays_.size()))
+        counts[k] += entry < distance;
+    return counts;
+  }
+
+ private:
+  using Entries = std::array<float, kMostObstacles>;  // the distances [m] at which obstacles begin
+
+  // Returns a number from zero to one that grows with the direction, and is far cheaper than its angle.
+  static float turn_of(float x, float y) {
+    const float part = x / (std::abs(x) + std::abs(y) + 1e-9F);
+    return y < 0.0F ? 0.75F + 0.25F * part : 0.25F - 0.25F * part;
+  }
+
+  static Vector2 direction_of(double turn) {
+    const double x = turn < 0.5 ? 1.0 - 4.0 * turn : 4.0 * turn - 3.0;
+    return Vector2(x, std::copysign(1.0 - std::abs(x), 0.5 - turn)).normalized();
+  }
+
+  const Entries& ray(std::size_t number) {
+    if (!rays_[number]) rays_[number] = cast(number);
+    return *rays_[number];
+  }
+
+  // Neighboring rays begin beside each other, because the located end is blurred too.
+  Entries cast(std::size_t number) const {
+    const Vector2 direction =
+        direction_of((static_cast<double>(number) + 0.5) / static_cast<double>(rays_.size()));
+    const double aside =
+        kRaySpacing * site_.statistics.blur_m * (static_cast<int>(number % kRays) - kRays / 2);
+    const Vector2 from = center_ + aside * quarter_turn(direction);
+    const std::vector<double> found =
+        site_.map->find_entries(from, center_ + reach_ * direction, kMostObstacles);
+    Entries entries;
+    entries.fill(INFINITY);
+    std::copy(found.begin(), found.end(), entries.begin());
+    return entries;
+  }
+
+  const Site& site_;
+  Vector2 center_;
+  double reach_;
+  std::vector<std::optional<Entries>> rays_;
+};
+
+// Returns the error of an entry of the table in sigmas, and the nearest entry of an error.
+double error_at(int step) {
+  const double even = kFirstStep * step - kShortestError;
+  return even + 0.25 * kStepGrowth * kFirstStep * 2.0 * square(std::max(step - kEvenSteps, 0));
+}
+
+int step_of(float sigmas) {
+  constexpr auto kCurve = static_cast<float>(0.5 * kStepGrowth);
+  float step = (sigmas + static_cast<float>(kShortestError)) / static_cast<float>(kFirstStep);
+  if (step > kEvenSteps)
+    step = kEvenSteps + (std::sqrt(1.0F + 4.0F * kCurve * (step - kEvenSteps)) - 1.0F) / (2.0F * kCurve);
+  return static_cast<int>(std::clamp(step + 0.5F, 0.0F, kSteps - 1.0F));
+}
+
+}  // namespace
+
+std::vector<float> predict_range(const MapSearchModel& model, const std::vector<Particle>& particles,
+                                 const std::vector<float>& weights, const LocatedRange& range,
+                                 const Vector2& antenna, const Vector2& origin, ExcessClasses& excess) {
+  const ObstacleStatistics& statistics = model.site.statistics;
+  const auto offset_sigma = static_cast<float>(model.with_wheels[kRangeOffset]);
+  Fan fan(model.site, range.other,
+          std::max(range.value, 0.0) + kShortestError * (range.sigma + offset_sigma));
+  const Eigen::Vector2f other = (range.other - origin).cast<float>();
+  const Eigen::Vector2f arm = antenna.cast<float>();
+  const auto square_height = static_cast<float>(square(range.height));
+
+  // The particles fall into few cells of a table, so the densities are computed only for those.
+  std::vector<std::array<std::uint16_t, kRays>> cells(particles.size());
+  std::vector<double> shares((kMostObstacles + 1) * kSteps, -1.0);
+  for (std::size_t k = 0; k < particles.size(); ++k) {
+    const Particle& p = particles[k];
+    const float x = p.x + p.c * arm.x() - p.s * arm.y() - other.x();
+    const float y = p.y + p.s * arm.x() + p.c * arm.y() - other.y();
+    const float expected =
+        std::sqrt(x * x + y * y + square_height) + offset_sigma * with_heavy_tails(p.errors[kRangeOffset]);
+    const int step = step_of(static_cast<float>((range.value - expected) / range.sigma));
+    const std::array<int, kRays> counts = step == 0 ? std::array<int, kRays>{} : fan.count_to(x, y);
+    for (int ray = 0; ray < kRays; ++ray) {
+      cells[k][ray] = static_cast<std::uint16_t>(counts[ray] * kSteps + step);
+      double& share = shares[cells[k][ray]];
+      share = std::max(share, 0.0) + weights[k] / kRays;
+    }
+  }
+
+  const ExcessClasses::Values probabilities = excess.probabilities(statistics);
+  ExcessClasses::Values of_classes = {};
+  std::vector<float> table(shares.size());
+  for (std::size_t cell = 0; cell < shares.size(); ++cell) {
+    if (shares[cell] < 0.0) continue;
+    const auto count = static_cast<int>(cell / kSteps);
+    const Obstacles obstacles{1.0 * count, statistics.mapped_spread * count};
+    const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
+    for (int k = 0; k < ExcessClasses::kCount; ++k) {
+      const double density =
+          range_density(error, range.sigma, obstacles, ExcessClasses::size_of(statistics, k));
+      table[cell] += static_cast<float>(probabilities[k] * density / kRays);
+      of_classes[k] += shares[cell] * density;
+    }
+  }
+  excess.weigh(statistics, of_classes,
+               range.share * model.tuning.independent_travel_m / statistics.excess_travel_m);
+
+  std::vector<float> densities(particles.size());
+  for (std::size_t k = 0; k < particles.size(); ++k)
+    for (const std::uint16_t cell : cells[k]) densities[k] += table[cell];
+  return densities;
+}
+
+}  // namespace dgorl::map_search

@@ -1,0 +1,19 @@
+// Weighs particles by a range, with the obstacles that the map has on the link of each.
+#pragma once
+
+#include "dgorl/map_search/cloud.hpp"
+#include "dgorl/map_search/drive.hpp"
+
+namespace dgorl::map_search {
+
+// Returns the density [1/m] of a range for each particle, averaged over the classes of the excess, and weighs
+// those classes. `antenna` is the own one in the frame of a particle, and `origin` is that of the particles.
+std::vector<float> predict_range(const MapSearchModel& model, const std::vector<Particle>& particles,
+                                 const std::vector<float>& weights, const LocatedRange& range,
+                                 const Vector2& antenna, const Vector2& origin, ExcessClasses& excess);
+
+// Returns a systematic error in its standard deviations, given a normal number. Its tails are heavy, because
+// some sensors are far worse than their prior.
+inline float with_heavy_tails(float normal) { return normal * (1.0F + normal * normal / 8.0F); }
+
+}  // namespace dgorl::map_search

@@ -1,0 +1,95 @@
+#include "dgorl/obstacles/excess.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+#include "dgorl/links/nlos.hpp"
+
+namespace dgorl {
+namespace {
+
+constexpr double kPassingShare = kBlockedTime / (kClearTime + kBlockedTime);
+constexpr double kOutlierDensity = 2e-4;  // One range in 250 lies anywhere within 20 m [1/m].
+constexpr double kNegligibleMean = 0.05;  // An exponential with this mean, in sigmas of the noise, is zero.
+const double kClassStep = std::log(2.0);
+
+double normal_density(double x, double sigma) {
+  return std::exp(-0.5 * square(x / sigma)) / (sigma * std::sqrt(2.0 * kPi));
+}
+
+// Returns the density of the sum of normal noise and an exponential with some mean.
+double skewed_density(double x, double sigma, double mean) {
+  const double ratio = sigma / mean;
+  const double argument = (ratio - x / sigma) / std::sqrt(2.0);
+  if (mean < kNegligibleMean * sigma || argument > 20.0) return normal_density(x - mean, sigma);
+  return 0.5 / mean * std::exp(0.5 * square(ratio) - x / mean) * std::erfc(argument);
+}
+
+double log_prior(const ObstacleStatistics& statistics, int number) {
+  return -0.5 * square((number - ExcessClasses::kTypical) * kClassStep / statistics.excess_log_sigma);
+}
+
+}  // namespace
+
+double range_density(double error, double sigma, const Obstacles& obstacles, double size) {
+  const double count = obstacles.count;
+  double of_site = normal_density(error, sigma);
+  if (count > 0.0) {
+    const double opaque = std::min(2.0 * square(count) / (obstacles.spread + square(count)), 1.0);
+    of_site += opaque * (skewed_density(error, sigma, size * count / opaque) - of_site);
+  }
+  const double with_person = skewed_density(error, sigma, kTypicalExcess + size * count);
+  return of_site + kPassingShare * (with_person - of_site) + kOutlierDensity;
+}
+
+ExcessClasses ExcessClasses::around(const ObstacleStatistics& statistics, const ObstacleExcess& estimate) {
+  const double size = std::max(estimate.mean, size_of(statistics, 0));
+  const double variance = std::clamp(estimate.variance / square(size), square(0.5 * kClassStep),
+                                     square(statistics.excess_log_sigma));
+  ExcessClasses out;
+  for (int k = 0; k < kCount; ++k)
+    out.log_likelihoods_[k] =
+        -0.5 * square(std::log(size_of(statistics, k) / size)) / variance - log_prior(statistics, k);
+  return out;
+}
+
+void ExcessClasses::weigh(const ObstacleStatistics& statistics, const Values& densities, double share) {
+  const double kept = std::exp(-share / statistics.excess_memory);
+  for (int k = 0; k < kCount; ++k)
+    log_likelihoods_[k] = kept * log_likelihoods_[k] + share * std::log(densities[k]);
+}
+
+ExcessClasses::Values ExcessClasses::probabilities(const ObstacleStatistics& statistics) const {
+  Values out = log_likelihoods_;
+  for (int k = 0; k < kCount; ++k) out[k] += log_prior(statistics, k);
+  const double best = *std::max_element(out.begin(), out.end());
+  for (double& each : out) each = std::exp(each - best);
+  const double total = std::accumulate(out.begin(), out.end(), 0.0);
+  for (double& each : out) each /= total;
+  return out;
+}
+
+double ExcessClasses::likely_size(const ObstacleStatistics& statistics) const {
+  const Values shares = probabilities(statistics);
+  double steps = 0.0;
+  for (int k = 0; k < kCount; ++k) steps += shares[k] * (k - kTypical);
+  return statistics.excess_m * std::exp2(steps);
+}
+
+double ExcessClasses::variance_of_size(const ObstacleStatistics& statistics) const {
+  const Values shares = probabilities(statistics);
+  const double likely = likely_size(statistics);
+  double sum = 0.0;
+  for (int k = 0; k < kCount; ++k)
+    sum += shares[k] * square(likely * std::log(size_of(statistics, k) / likely));
+  return sum;
+}
+
+double ExcessClasses::mean_square_size(const ObstacleStatistics& statistics) const {
+  const Values shares = probabilities(statistics);
+  double sum = 0.0;
+  for (int k = 0; k < kCount; ++k) sum += shares[k] * square(size_of(statistics, k));
+  return sum;
+}
+
+}  // namespace dgorl

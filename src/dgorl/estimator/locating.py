@@ -1,0 +1,76 @@
+"""The step of a checkpoint that searches the site map for the robots without a world pose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from dataclasses import replace
+from math import inf
+
+from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.evidence.walls import select_present
+from dgorl.estimator.graph.component import Step
+from dgorl.estimator.life_cycle.robots import State
+from dgorl.estimator.map_search.clouds import continue_searches
+from dgorl.estimator.map_search.placing import place_found
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.walls.record import WallRecord
+from dgorl.estimator.world_frame import find_track_of, select_in_world
+
+
+def locate_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+    """Return the checkpoint with the newest particles, and with a world pose for each robot that they have found.
+
+    Only a team that has the world frame is known to be on the map, so no other is searched for.
+    """
+    if step.view.given.site_map is None:
+        return checkpoint
+    with failures.guard(()):
+        located = select_in_world(checkpoint.tracks)
+        found = _search(checkpoint, step)
+        while select_in_world(found.tracks) != located:  # The ranges to each new member help to find the next ones.
+            located = select_in_world(found.tracks)
+            found = _search(found, step)
+        return _conclude(found, step, located - select_in_world(checkpoint.tracks))
+    return replace(checkpoint, map_searches={})
+
+
+def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
+    world = find_track_of(checkpoint.tracks, WORLD_KEY)
+    step = replace(step, valid_from=_find_valid_times(checkpoint, step))
+    if world is None or not step.valid_from:
+        return replace(checkpoint, map_searches={})
+    doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
+    searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
+    tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
+    tracks = place_found(searches, step, tracks, checkpoint.robots.excluded)
+    return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
+
+
+def _find_valid_times(checkpoint: Checkpoint, step: Step) -> dict[SegmentKey, float]:
+    """Return the time in seconds since which the odometry of each robot without a world pose is unbroken."""
+    relocalizing = checkpoint.robots.in_state(State.RELOCALIZING)
+    walls = checkpoint.world.walls
+    keys = set(select_present(step)) - select_in_world(checkpoint.tracks)
+    return {key: max(relocalizing.get(key, -inf), walls.get(key, WallRecord()).path_since) for key in sorted(keys)}
+
+
+def _with_excess(checkpoint: Checkpoint, tracks: Sequence[Track]) -> Calibration:
+    """Return the calibration with the newest excess of an obstacle, which the factor graphs of stage 2 need."""
+    world = find_track_of(tracks, WORLD_KEY)
+    if world is None or EXCESS not in world.estimate.parameters:
+        return checkpoint.calibration
+    return world.estimate.marginal([EXCESS]).completed_by(checkpoint.calibration)
+
+
+def _conclude(checkpoint: Checkpoint, step: Step, placed: Set[SegmentKey]) -> Checkpoint:
+    """Give the track of the ``placed`` robots its sliding window, and drop the hypotheses that they have outdated."""
+    if not placed:
+        return checkpoint
+    slid = (track.slide_window(step) if track.component.has_world else track for track in checkpoint.tracks)
+    tracks = tuple(sorted(filter(None, slid), key=lambda track: track.members))
+    sets = tuple(each for each in checkpoint.hypothesis_sets if placed.isdisjoint(each.segments))
+    return replace(checkpoint, tracks=tracks, hypothesis_sets=sets)
