@@ -42,6 +42,7 @@ if TYPE_CHECKING:
         TeamFrameStatus,
         TeamPose,
         Witness,
+        WorldCandidate,
         WorldStatus,
         WorldVerdict,
     )
@@ -126,6 +127,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "TeamPose",
     "Tick",
     "Witness",
+    "WorldCandidate",
     "WorldStatus",
     "WorldVerdict",
     "YawRate",
@@ -149,7 +151,7 @@ _MODULES = {
     "estimate": (
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
-        *("TeamFrameStatus", "TeamPose", "Witness", "WorldStatus", "WorldVerdict"),
+        *("TeamFrameStatus", "TeamPose", "Witness", "WorldCandidate", "WorldStatus", "WorldVerdict"),
     ),
     "sensing.kinds": ("relative_position",),
     "localizer": ("Localizer", "Team"),

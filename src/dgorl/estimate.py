@@ -438,7 +438,22 @@ class TeamPose:
 
 
 @dataclass(frozen=True)
-class WorldVerdict:
+class WorldCandidate:
+    """One possible world pose (x, y, theta) of a robot that is searched for on the site map, with its probability.
+
+    ``covariance`` (3, 3) is in the axes of the world frame. A robot must not drive on a candidate.
+    """
+
+    probability: float
+    pose: Array
+    covariance: Array
+    __eq__ = same
+
+
+@restorable
+@deferrable("candidates")
+@dataclass(frozen=True)
+class WorldVerdict(Deferring):
     """Whether a robot may drive on its world pose, and the evidence for that.
 
     ``pose`` is the best estimate even while ``team_pose`` is withheld, or None. ``jumps`` is as in TeamPose.
@@ -454,6 +469,8 @@ class WorldVerdict:
     objections: tuple[Witness, ...] = ()
     reason: str = ""
     resolve_by: str = ""
+    candidates: tuple[WorldCandidate, ...] = ()
+    """Where the search on the site map suspects the robot, the likeliest first. It is empty if there is a ``pose``."""
 
 
 @restorable

@@ -34,6 +34,7 @@ from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView
+from dgorl.estimator.output.world_candidates import prepare_candidates
 from dgorl.estimator.output.world_position import prepare_world_position
 from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
 from dgorl.estimator.output.world_view import view_from_world
@@ -295,8 +296,10 @@ class Team:
         world = estimate.peers.get(WORLD)
         jumps = self.frame.count_jumps(self.history.view, state, estimate)
         testimony = view.testimony
+        candidates = prepare_candidates(self.history.view, state.candidates, state.parameters, robot, now)
         return defer(
-            changed(located), world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps)
+            changed(located),
+            world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps, candidates),
         )
 
     def _locate(self, state: TeamNow, estimate: Estimate, testimony: Testimony) -> Estimate:

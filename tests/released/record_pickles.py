@@ -86,6 +86,7 @@ def instances() -> Iterator[Any]:
     yield make("ClosedLoop", starts={"r1": (0.0, 0.0, 0.0), "r2": (3.0, 0.0, 0.0)})
     yield (maneuver := make("Maneuver"))
     yield (own := make("TeamPose"))
+    yield make("WorldCandidate")
     verdict = dict(status=dgorl.WorldStatus.USABLE, pose=own) if "WorldVerdict" in dgorl.__all__ else {}
     yield make("WorldVerdict", support={"fixes": 1.0}, **verdict)
     results = dict(formation=formation, calibration=calibration, maneuvers={"r1": maneuver}, team_pose=own)

@@ -70,6 +70,7 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
                 anchors,
                 seen.bulletin.world_pose,
                 seen.bulletin.lateness,
+                seen.bulletin.world_candidates,
             )
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
     stalled = [
@@ -111,6 +112,7 @@ def serve_replay(
                             estimate,
                             anchors=anchors if ego == WORLD else None,
                             world_pose=site_pose(estimate.team_pose),
+                            world_candidates=estimate.world_verdict.candidates if estimate.world_verdict else (),
                         )
                         for ego, estimate in tick.estimates.items()
                     }

@@ -28,6 +28,7 @@ from dgorl.estimator.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.maneuvers.planner import Planner
 from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, hypothesis_set_now
+from dgorl.estimator.output.world_candidates import collect_candidates
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.standstill import has_stayed_parked
 from dgorl.estimator.store.segments import SegmentKey
@@ -48,12 +49,15 @@ class Updates:
         self._optimizes = optimizes
         self.checkpoint = checkpoint
         self._follower = checkpoint.follower(view.configuration)
-        # Estimates keep this function, so it must not keep the checkpoint's tracks and graphs.
-        sensors = replace(checkpoint, tracks=(), hypothesis_sets=(), alone=(), coasting=(), learned={}, events=())
+        # Estimates keep this function, so it must not keep the checkpoint's tracks, graphs and particles.
+        sensors = replace(
+            checkpoint, tracks=(), hypothesis_sets=(), map_searches={}, alone=(), coasting=(), learned={}, events=()
+        )
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = checkpoint.robots.excluded
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
-        self._team = changed(team, parameters=checkpoint.calibration, events=checkpoint.events)
+        candidates = collect_candidates(checkpoint.map_searches)
+        self._team = changed(team, parameters=checkpoint.calibration, events=checkpoint.events, candidates=candidates)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)
 

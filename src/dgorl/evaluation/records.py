@@ -23,6 +23,7 @@ from dgorl.estimate import (
     TeamFormation,
     TeamFrameStatus,
     TeamPose,
+    WorldCandidate,
     WorldStatus,
     polar_of,
 )
@@ -141,6 +142,7 @@ class Records:
         events: The estimator's decisions in the order of time.
         trace: The innovations and the weights of the hypotheses, if they were collected.
         verdicts: For each ego robot, the status of its world pose by update time. Updates without one are omitted.
+        world_candidates: For each ego robot, its candidates on the site map by update time, in the updates with any.
     """
 
     egos: tuple[str, ...]
@@ -165,6 +167,7 @@ class Records:
     events: tuple[Event, ...] = ()
     trace: Trace | None = None
     verdicts: Mapping[str, Mapping[float, WorldStatus]] = field(default_factory=dict)
+    world_candidates: Mapping[str, Mapping[float, tuple[WorldCandidate, ...]]] = field(default_factory=dict)
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -183,6 +186,7 @@ class _OwnPoses:
         self.statuses = defaultdict[str, Counter[TeamFrameStatus]](Counter)
         self.positions = defaultdict[str, dict[float, PeerEstimate]](dict)
         self.verdicts = defaultdict[str, dict[float, WorldStatus]](dict)
+        self.candidates = defaultdict[str, dict[float, tuple[WorldCandidate, ...]]](dict)
 
     def add(self, ego: str, stamp: float, estimate: Estimate) -> None:
         if estimate.team_pose is not None:
@@ -193,6 +197,8 @@ class _OwnPoses:
             self.positions[ego][stamp] = estimate.world_position
         if estimate.world_verdict is not None:
             self.verdicts[ego][stamp] = estimate.world_verdict.status
+            if estimate.world_verdict.candidates:
+                self.candidates[ego][stamp] = estimate.world_verdict.candidates
 
 
 def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
@@ -260,6 +266,7 @@ def collect(ticks: Iterable[Tick], truth: Mapping[str, Array]) -> Records:
         team_poses=own.team_poses,
         outages=outages,
         verdicts=dict(own.verdicts),
+        world_candidates=dict(own.candidates),
         events=tuple(sorted(events, key=lambda each: each.stamp)),
         team_frame_statuses=dict(own.statuses),
         world_positions={

@@ -9,9 +9,11 @@ from math import pi
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import numpy as np
 import pytest
 
-from dgorl import Fix, Scenario, se2, simulate
+from dgorl import Fix, Scenario, WorldCandidate, se2, simulate
+from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.maps import check_maps
 from dgorl.estimate import Status
@@ -92,6 +94,40 @@ def test_the_live_page_places_tags_through_a_robot(browser: Browser) -> None:
         rows = [row.split()[:3] for row in tab.locator("#site tr").all_inner_texts()[1:]]
         assert rows == [["<b>tag", "10.00", "7.00"], ["r1", "10.00", "5.00"], ["r2", "–", "–"]]
         assert tab.evaluate("() => live.map.incidents.source.data.text") == ["fix fault"]
+
+
+@pytest.mark.long
+def test_the_live_page_draws_the_probable_candidates_of_robots_that_still_report(browser: Browser) -> None:
+    found = [
+        WorldCandidate(share, np.array([x, 1.0, 0.0]), 0.01 * np.eye(3)) for x, share in enumerate((0.7, 0.2, 0.01))
+    ]
+    views = {"<b>r1": RobotView({}, world_candidates=found), "r2": RobotView({}, age=9.0, world_candidates=found)}
+    with served() as page, opened(browser, page.url, offline=False) as tab:
+        page.show(snapshot("site", list(views), views, ""))
+        tab.wait_for_selector("#site td")
+        assert tab.evaluate("() => live.map.labels.source.data.text") == ["<b>r1? 70 %", "<b>r1? 20 %"]
+        assert tab.evaluate("() => [...live.map.robots.source.data.x]") == [0, 1]
+        assert "candidate of the search" in tab.locator("#map-legend").inner_text()
+
+
+@pytest.mark.long
+def test_the_report_draws_the_candidates_of_the_shown_time(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
+    write_folder(simulate(replace(FLOOR_TEAM, robots=3, steps=80, walls="heavy", fixes=("map",))), tmp_path / "log")
+    dgorl("run", tmp_path / "log", "-o", tmp_path / "out")
+    with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
+        page.wait_for_selector("body[data-ready=yes]")
+        views = page.evaluate("() => report.data.views")
+        robot, index, found = next(
+            (robot, index, found)
+            for robot in views
+            for index, found in views[robot]["world_candidates"].items()
+            if found
+        )
+        for shown, count in ((index, len(found)), (0, 0)):
+            page.evaluate(f"() => report.seek({shown})")
+            names = page.evaluate("() => report.map.robots.source.data.name")
+            assert names.count(robot) == count + 1  # One marker is the ground truth.
+        assert "candidate of the search" in page.locator("#map-legend").inner_text()
 
 
 @pytest.mark.long

@@ -24,6 +24,7 @@ from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
 from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
+from dgorl.estimator.output.world_candidates import Candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -91,6 +92,8 @@ class TeamNow(Deferring):
     """The record of the world frame."""
     events: tuple[Event, ...] = ()
     """The recent decisions up to the underlying checkpoint."""
+    candidates: Mapping[SegmentKey, Candidates] = field(default_factory=dict)
+    """The possible world poses of the robots that were searched for on the site map at the underlying checkpoint."""
 
     @property  # A cached property would compute every deferred field.
     def stalled(self) -> frozenset[SegmentKey]:

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from math import inf, sqrt
 from types import MappingProxyType
 from typing import NamedTuple
 
 from dgorl._core import rotate_covariance
-from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, TeamPose, Witness, WorldStatus, WorldVerdict
+from dgorl.estimate import (
+    Estimate,
+    PeerEstimate,
+    ReasonCode,
+    TeamPose,
+    Witness,
+    WorldCandidate,
+    WorldStatus,
+    WorldVerdict,
+)
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.reasons import Reason, because, explain_world_status
@@ -17,6 +26,7 @@ from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.verdicts import LinkSupport
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
 from dgorl.sensing.faults import FIX
 
@@ -87,7 +97,11 @@ def _find_support(team: TeamNow, key: SegmentKey, links: LinkSupport) -> dict[Wi
 
 
 def conclude_verdict(
-    testimony: Testimony, team_pose: TeamPose | None, world: PeerEstimate | None, jumps: int
+    testimony: Testimony,
+    team_pose: TeamPose | None,
+    world: PeerEstimate | None,
+    jumps: int,
+    find_candidates: Callable[[], tuple[WorldCandidate, ...]] = tuple,
 ) -> WorldVerdict:
     """Return the verdict on a robot's world pose, given its team pose and its estimate of the ``world``, if any."""
     pose = _find_best_pose(team_pose, world, jumps)
@@ -97,7 +111,8 @@ def conclude_verdict(
     elif pose is not None and status is WorldStatus.USABLE and not has_heading(pose.covariance):
         status = WorldStatus.NO_HEADING
     if status in _WITHOUT_POSE:
-        return verdict_without_pose(status, testimony.culprit, jumps, testimony.objections)
+        verdict = verdict_without_pose(status, testimony.culprit, jumps, testimony.objections)
+        return defer(verdict, candidates=find_candidates)
     texts = explain_world_status(status, testimony.culprit)
     return WorldVerdict(status, pose, jumps, dict(testimony.support), testimony.objections, *texts)
 

@@ -13,7 +13,7 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import DgorlError
-from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose, WorldStatus
+from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose, WorldCandidate, WorldStatus
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.fleet.exchanges import exchanges_of
@@ -60,6 +60,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
     tick_s: dict[str, Array] = {}
     team_poses: dict[str, Mapping[float, TeamPose]] = {}
     verdicts: dict[str, Mapping[float, WorldStatus]] = {}
+    candidates: dict[str, Mapping[float, tuple[WorldCandidate, ...]]] = {}
     stamps: list[Array] = []
     outages: dict[SensorFault, float] = {}
     calibrations: list[tuple[TeamCalibration, ...]] = [()]
@@ -69,8 +70,14 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         pairs |= {names: replace(pair, data=data) for names, pair in own.pairs.items()}
         tick_s |= own.tick_s
         team_poses |= own.team_poses
-        judged = zip(own.stamps.tolist(), (report.world_verdict for report in own_reports), strict=True)
-        verdicts[robot] = {stamp: verdict.status for stamp, verdict in judged if verdict is not None}
+        stamped = zip(own.stamps.tolist(), own_reports, strict=True)
+        judged = {stamp: report.world_verdict for stamp, report in stamped if report.world_verdict is not None}
+        verdicts[robot] = {stamp: verdict.status for stamp, verdict in judged.items()}
+        candidates[robot] = {
+            stamp: tuple(each.to_world_candidate() for each in verdict.candidates)
+            for stamp, verdict in judged.items()
+            if verdict.candidates
+        }
         stamps.append(own.stamps)
         for fault, until in own.outages.items():
             outages[fault] = max(until, outages.get(fault, until))
@@ -94,6 +101,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         team_poses=team_poses,
         outages=outages,
         verdicts=verdicts,
+        world_candidates=candidates,
     )
 
 

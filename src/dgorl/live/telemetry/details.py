@@ -7,20 +7,31 @@ more fields.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import islice
+from math import sqrt
 from typing import Annotated
 
 import msgspec
 from msgspec import Meta
 
 from dgorl.ellipse import major_sigma
-from dgorl.estimate import LinkState, ReasonCode, WorldStatus
+from dgorl.estimate import LinkState, ReasonCode, WorldCandidate, WorldStatus
 from dgorl.live.gossip.messages import Head
-from dgorl.live.telemetry.report import LATE_S, Report
+from dgorl.live.telemetry.report import LATE_S, Candidate, Report
 from dgorl.live.telemetry.site_maps import NO_MAP
-from dgorl.live.telemetry.telemetry import LARGEST_TELEMETRY, NAMES, Small, Telemetry, check_head, to_small
+from dgorl.live.telemetry.telemetry import (
+    LARGEST_TELEMETRY,
+    MOST_HYPOTHESES,
+    NAME_LENGTH,
+    NAMES,
+    Small,
+    Telemetry,
+    check_head,
+    to_small,
+)
 from dgorl.live.transport.transport import DETAILS
 from dgorl.measurements import LARGEST, WORLD, valid_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify, wrap
@@ -37,7 +48,8 @@ class Details(Head, frozen=True):
     ``stalled`` for each stalled robot, which may be the sender, and one with ``silent`` for each silent radio.
     The states ``wrong_fix SINCE`` and ``world X Y THETA SIGMA`` carry numbers. The latter is the sender's own pose.
     The sender adds ``overloaded``, ``late SECONDS``, ``map HASH`` and ``verdict STATUS`` about itself. A gateway's name
-    is not valid in a row, so these have the name ``agent``.
+    is not valid in a row, so these have the name ``agent``. So has each of its candidates on the site map, which is
+    ``at PROBABILITY X Y THETA SIGMA_X SIGMA_Y CORRELATION SIGMA_THETA``.
     """
 
     peers: Annotated[list[tuple[Text, Text, tuple[Small, Small, Small] | None]], Meta(max_length=NAMES)]
@@ -53,6 +65,9 @@ _MAP_ROW = re.compile(r"map ([0-9a-f]+)")
 _LATE = "late"
 _OVERLOADED = "overloaded"
 _WRONG_FIX = "wrong_fix"
+_CANDIDATE = "at"
+_LEAST_PROBABILITY = 0.02
+"""A less probable candidate is not worth its 50 bytes."""
 _VERDICT = "verdict"
 _VERDICTS = {f"{_VERDICT} {status}": status for status in WorldStatus}
 _STATES = {state.value: state for state in LinkState}
@@ -89,6 +104,8 @@ def write_details(
         x, y, theta = team_pose.pose
         xx, xy, _, yy, _, _ = team_pose.covariance
         states.append((head.robot, f"{WORLD} {x:.2f} {y:.2f} {theta:.3f} {major_sigma(xx, xy, yy):.3g}"))
+    if report.world_verdict is not None:
+        states += [(_AGENT, text) for text in _encode_candidates(report.world_verdict.candidates)]
     body = Details(*msgspec.structs.astuple(head), rows[:NAMES], states[:NAMES])  # type: ignore[call-arg]
     return wrap(DETAILS, msgspec.msgpack.encode(body), signer)
 
@@ -135,7 +152,29 @@ def with_details(bulletin: Telemetry, details: Details | None) -> Telemetry:
         overloaded=(_AGENT, _OVERLOADED) in details.links,
         site_map=next(maps, NO_MAP),
         world_status=next((_VERDICTS[state] for _, state in details.links if state in _VERDICTS), None),
+        world_candidates=tuple(_decode_candidates(details)),
     )
+
+
+def _encode_candidates(candidates: Sequence[Candidate]) -> Iterator[str]:
+    for each in candidates[:MOST_HYPOTHESES]:
+        x, y, theta = each.pose
+        xx, xy, _, yy, _, tt = each.covariance
+        sigma_x, sigma_y, sigma_theta = (sqrt(max(variance, 0.0)) for variance in (xx, yy, tt))
+        correlation = xy / (sigma_x * sigma_y) if sigma_x * sigma_y else 0.0
+        spread = f"{sigma_x:.2f} {sigma_y:.2f} {correlation:.2f} {sigma_theta:.2f}"
+        text = f"{_CANDIDATE} {each.probability:.2f} {x:.2f} {y:.2f} {theta:.2f} {spread}"
+        # A longer text would make every monitor reject the whole message.
+        if each.probability >= _LEAST_PROBABILITY and len(text) <= NAME_LENGTH:
+            yield text
+
+
+def _decode_candidates(details: Details) -> Iterator[WorldCandidate]:
+    for _, numbers in islice(_numbers_in(details, _CANDIDATE, 8), MOST_HYPOTHESES):
+        probability, x, y, theta, sigma_x, sigma_y, correlation, sigma_theta = numbers
+        if 0.0 <= probability <= 1.0 and abs(correlation) <= 1.0:
+            covariance = sigma_x**2, correlation * sigma_x * sigma_y, 0.0, sigma_y**2, 0.0, sigma_theta**2
+            yield Candidate(probability, (x, y, theta), covariance).to_world_candidate()
 
 
 def _numbers_in(details: Details, kind: str, count: int) -> Iterator[tuple[str, tuple[float, ...]]]:

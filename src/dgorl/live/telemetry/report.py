@@ -20,6 +20,7 @@ from dgorl.estimate import (
     TeamFrameStatus,
     TeamPose,
     Witness,
+    WorldCandidate,
     WorldStatus,
     WorldVerdict,
     polar_of,
@@ -95,6 +96,18 @@ class OwnPose(msgspec.Struct, frozen=True):
         return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps, self.propagated_by)
 
 
+class Candidate(msgspec.Struct, frozen=True):
+    """A possible world pose in the JSON output, with the fields of :class:`dgorl.WorldCandidate`."""
+
+    probability: float
+    pose: Pose
+    covariance: Upper
+
+    def to_world_candidate(self) -> WorldCandidate:
+        """Convert the candidate from its JSON form."""
+        return WorldCandidate(self.probability, np.array(self.pose), _matrix(self.covariance))
+
+
 class Verdict(msgspec.Struct, frozen=True):
     """The verdict on the robot's world pose in the JSON output, with the fields of :class:`dgorl.WorldVerdict`."""
 
@@ -105,6 +118,7 @@ class Verdict(msgspec.Struct, frozen=True):
     objections: tuple[Witness, ...] = ()
     reason: str = ""
     resolve_by: str = ""
+    candidates: tuple[Candidate, ...] = ()
 
 
 class Clock(msgspec.Struct, frozen=True):
@@ -313,7 +327,9 @@ def encode_verdict(verdict: WorldVerdict) -> Verdict:
     """Convert the verdict on a world pose to its JSON form."""
     pose = _encode_own_pose(verdict.pose)
     support = dict(verdict.support)
-    return Verdict(verdict.status, pose, verdict.jumps, support, verdict.objections, verdict.reason, verdict.resolve_by)
+    texts = verdict.reason, verdict.resolve_by
+    candidates = tuple(Candidate(float(c.probability), _pose(c.pose), _upper(c.covariance)) for c in verdict.candidates)
+    return Verdict(verdict.status, pose, verdict.jumps, support, verdict.objections, *texts, candidates)
 
 
 def _encode_own_pose(own: TeamPose | None) -> OwnPose | None:

@@ -17,7 +17,7 @@ import msgspec
 from msgspec import Meta
 
 import dgorl
-from dgorl.estimate import LinkState, Status, WorldStatus
+from dgorl.estimate import LinkState, Status, WorldCandidate, WorldStatus
 from dgorl.live.gossip.messages import Head
 from dgorl.live.telemetry.report import Clock, Hypothesis, Peer, Pose, Report, Sensors, TrafficTotals, Upper
 from dgorl.live.transport.transport import TELEMETRY, Losses
@@ -132,6 +132,8 @@ class Telemetry:
     """The hash of the sender's site map or ``none``, unless the second message was lost."""
     world_status: WorldStatus | None = None
     """The status of the verdict on the sender's world pose."""
+    world_candidates: tuple[WorldCandidate, ...] = ()
+    """The likeliest candidates of a sender that is searched for on the site map, without the heading's correlations."""
 
 
 class TelemetryWriter:

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.ellipse import major_sigma
-from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose, WorldStatus
+from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose, WorldCandidate, WorldStatus
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
@@ -40,6 +40,8 @@ MAX_SAMPLES = 100_000
 """Limit on pairs × updates in one report. Longer runs are subsampled in time."""
 MAX_CANDIDATES = 5
 """Number of candidate poses shown for an ambiguous peer."""
+LEAST_PROBABILITY = 0.02
+"""A less probable candidate on the site map is not drawn."""
 MAX_SERIES = 40
 """The largest number of lines that are drawn for one calibration parameter. More could not be told apart."""
 SILENCE_MESSAGE = "The selected robot reported no estimate at this time.", ""
@@ -146,6 +148,7 @@ def has_world_frame(records: Records) -> bool:
     return (
         WORLD in frames
         or bool(records.world_positions)
+        or any(records.world_candidates.values())
         or any(has_world_estimate(records, ego) for ego in records.egos)
     )
 
@@ -238,8 +241,13 @@ def heading_bound(covariance: Array) -> Array:
     return np.asarray(np.degrees(1.96 * np.sqrt(np.clip(covariance[..., 2, 2], 0.0, None))))
 
 
-def candidates(hypotheses: Sequence[PeerHypothesis]) -> list[dict[str, Any]]:
-    """Encode the most probable candidate poses of an ambiguous peer for the map."""
+def world_candidates(found: Sequence[WorldCandidate]) -> list[dict[str, Any]]:
+    """Encode the candidates of a robot that is searched for on the site map, except for the improbable ones."""
+    return candidates([each for each in found if each.probability >= LEAST_PROBABILITY])
+
+
+def candidates(hypotheses: Sequence[PeerHypothesis | WorldCandidate]) -> list[dict[str, Any]]:
+    """Encode the most probable of some candidate poses for the map."""
     return [
         {
             "probability": round(float(hypothesis.probability), 3),
@@ -263,12 +271,15 @@ def _encode_view(records: Records, ego: str, rows: Rows) -> dict[str, Any]:
     view = team_view(records, ego, inf)
     own = records.team_poses.get(ego, {})
     in_world = np.array([site_pose(own.get(stamp)) or (np.nan,) * 4 for stamp in records.stamps.tolist()])
+    searched = records.world_candidates.get(ego, {})
+    shown = {k: float(records.stamps[row]) for k, row in enumerate(rows.tolist()) if row >= 0}
     return {
         "note": view.note,
         "is_body_frame": view.is_body_frame,
         "is_world_frame": view.is_world_frame,
         "pose": _columns(_take(view.ego_pose, rows)),
         "world_pose": _columns(_take(in_world, rows)) if np.isfinite(in_world).any() else None,
+        "world_candidates": {k: world_candidates(searched[stamp]) for k, stamp in shown.items() if stamp in searched},
     }
 
 

@@ -8,9 +8,18 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.estimate import PeerEstimate, ReasonCode, data_age
+from dgorl.estimate import PeerEstimate, ReasonCode, WorldCandidate, data_age
 from dgorl.measurements import WORLD
-from dgorl.plotting.page.contents import candidates, column, ellipse, heading_bound, palette, sanitize, status_palette
+from dgorl.plotting.page.contents import (
+    candidates,
+    column,
+    ellipse,
+    heading_bound,
+    palette,
+    sanitize,
+    status_palette,
+    world_candidates,
+)
 from dgorl.plotting.style import has_heading
 from dgorl.se2 import inverse
 
@@ -36,6 +45,8 @@ class RobotView:
     """The robot's x, y and heading in the world frame, and the standard deviation of its position."""
     lateness: float = 0.0
     """The seconds by which the estimates were late when the robot reported them, or 0 if they were on time."""
+    world_candidates: Sequence[WorldCandidate] = ()
+    """The robot's possible poses while it is searched for on the site map."""
 
 
 def snapshot(
@@ -78,6 +89,7 @@ def _encode_view(view: RobotView) -> dict[str, Any]:
         "anchors": None if view.anchors is None else {name: list(at) for name, at in view.anchors.items()},
         "pose": column(np.zeros(3) if T_ego_world is None else inverse(T_ego_world)),
         "world_pose": None if view.world_pose is None else column(np.array(view.world_pose)),
+        "world_candidates": world_candidates(view.world_candidates),
         "silence": silence,
         "details": sanitize(view.details),
         "losses": {sender: round(fraction, 3) for sender, fraction in view.losses.items()},

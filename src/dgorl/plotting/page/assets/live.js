@@ -45,7 +45,7 @@ class LivePage {
       if (this.trails.get(ego)?.isBodyFrame !== view.is_body_frame) this.trails.set(ego, new Trails(view.is_body_frame));
       this.trails.get(ego).extend(ego, view);
     }
-    if (Object.values(snapshot.egos).some((each) => each.world_pose || each.anchors)) this.site ??= new SiteView(this.map);
+    if (Object.values(snapshot.egos).some((each) => each.world_pose || each.anchors || each.world_candidates.length)) this.site ??= new SiteView(this.map);
     const egos = Object.keys(snapshot.egos);
     if (egos.includes(this.ego)) this.draw();
     else this.select(new URLSearchParams(location.hash.slice(1)).get("ego") ?? egos[0], false);
@@ -90,11 +90,13 @@ class LivePage {
     const names = Object.keys(snapshot.egos);
     const hasTags = Object.values(view.peers).some((peer) => peer.is_tag);
     const isBodyFrame = !showsSite && view.is_body_frame;
-    const layout = JSON.stringify([names, ego, darkMode.matches, isBodyFrame, hasLinks, hasTags, showsSite, Boolean(this.site)]);
+    this.hasSearched ||= Object.keys(siteCandidates(snapshot.egos)).length > 0; // A legend that comes and goes would reset the zoom.
+    const hasSearches = showsSite && this.hasSearched;
+    const layout = JSON.stringify([names, ego, darkMode.matches, isBodyFrame, hasLinks, hasTags, hasSearches, showsSite, Boolean(this.site)]);
     if (this.layout === layout) return;
     this.layout = layout;
     showViewpoints(names, showsSite ? null : ego, snapshot.colors, (name) => this.select(name), this.site && (() => this.selectSite()));
-    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame: !isBodyFrame, hasTags, hasBeacons: Boolean(view.anchors), linkStates: hasLinks ? LOSS_STATES : [] });
+    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame: !isBodyFrame, hasTags, hasBeacons: Boolean(view.anchors), hasSearches, linkStates: hasLinks ? LOSS_STATES : [] });
     if (showsSite) this.site.fit();
   }
 

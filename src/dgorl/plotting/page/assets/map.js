@@ -8,6 +8,7 @@
 //   truth   name -> true pose in the map frame
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
+//   searched   name -> the candidates of the search on the site map, in the map frame
 //   beacons    name -> position in the map frame, which replaces a peer of that name
 //   isWorldFrame  true if the map frame is the world frame, in which the site map is drawn
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
@@ -15,6 +16,7 @@
 // A candidate is {probability, pose, ellipse, has_heading}. An ellipse is [major semi-axis, minor semi-axis, direction].
 
 const MAX_ELLIPSE_M = 40; // A larger ellipse would hide the rest of the map.
+const LEAST_LABELED = 0.1; // The labels of less probable candidates on the site map would cover those of the others.
 
 /** The appearance of each link state. `color` names a CSS variable, and `symbol` is the line style. */
 const LINK_STYLES = {
@@ -105,13 +107,14 @@ class TeamMap {
   }
 
   /** Label the axes and fill the legend. `isBodyFrame` is true if the map moves with the ego. */
-  describe(legend, { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates }) {
+  describe(legend, { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, hasSearches, linkStates }) {
     this.figure.xaxes[0].axis_label = isBodyFrame ? `forward of ${ego} [m]` : "x [m]";
     this.figure.yaxes[0].axis_label = isBodyFrame ? `left of ${ego} [m]` : "y [m]";
     const color = cssColor("soft");
     showLegend(legend, [
       { symbol: "disc", color, label: "located" },
       { symbol: "ring", color, label: "not located, or candidate pose" },
+      ...(hasSearches ? [{ symbol: "ring", color, label: "candidate of the search on the site map, with its probability from 10 % on" }] : []),
       { symbol: "heading", color, label: "heading, if known" },
       ...(hasTags ? [{ symbol: "diamond", color, label: "tag" }] : []),
       ...(hasBeacons ? [{ symbol: "square", color, label: "beacon" }] : []),
@@ -166,6 +169,14 @@ class TeamMap {
       if (ellipse?.[0] == null || ellipse[0] >= MAX_ELLIPSE_M) return;
       ellipses.push({ ...ellipseOutline(x, y, scene.pose[2], ellipse), color: themed(this.colors[name]), alpha, fill: 0.16 * alpha });
     };
+    const addCandidate = (name, pose, { probability, ellipse, has_heading }, { opacity = 1, marker = "circle", hasLabel = true }) => {
+      const alpha = opacity * (0.25 + 0.75 * probability);
+      addEllipse(name, pose, ellipse, 0.7 * alpha);
+      addRobot(name, pose, { hasHeading: has_heading, marker, alpha, label: hasLabel ? `${name}? ${Math.round(100 * probability)} %` : "" });
+    };
+    for (const [name, candidates] of Object.entries(scene.searched ?? {})) {
+      for (const candidate of candidates) addCandidate(name, candidate.pose, candidate, { hasLabel: candidate.probability >= LEAST_LABELED });
+    }
     for (const [name, pose] of Object.entries(scene.truth ?? {})) {
       if (hasPosition(pose)) addRobot(name, pose, { filled: true, size: 7, label: "", color: truthColor });
     }
@@ -176,12 +187,7 @@ class TeamMap {
     for (const [name, peer] of Object.entries(scene.peers)) {
       if (Object.hasOwn(scene.beacons ?? {}, name)) continue;
       const [opacity, marker] = [peer.late ? 0.35 : 1, peer.is_tag ? "diamond" : "circle"];
-      for (const candidate of peer.candidates) {
-        const pose = compose(scene.pose, candidate.pose);
-        const alpha = opacity * (0.25 + 0.75 * candidate.probability);
-        addEllipse(name, pose, candidate.ellipse, 0.7 * alpha);
-        addRobot(name, pose, { hasHeading: candidate.has_heading, marker, alpha, label: `${name}? ${Math.round(100 * candidate.probability)} %` });
-      }
+      for (const candidate of peer.candidates) addCandidate(name, compose(scene.pose, candidate.pose), candidate, { opacity, marker });
       if (!hasPosition(peer.pose) || peer.candidates.length) continue;
       const pose = compose(scene.pose, peer.pose);
       const filled = isLocated(peer.status);

@@ -41,7 +41,8 @@ class Report {
     Object.assign(this, { ego: this.egos[0], peer: null, parameter: this.parameters[0], index: data.t.length - 1, speed, animation: null });
     this.map = new TeamMap($("map"), data.colors, (name) => this.egos.includes(name) && this.select(name, this.peer), data.site_map);
     this.worldPaths = Object.entries(data.views).filter(([, view]) => view.world_pose).map(([name, view]) => [name, view.world_pose]);
-    this.hasRobotsOnSite = this.worldPaths.length > 0 || Object.keys(data.world_positions).length > 0;
+    this.hasSearches = Object.values(data.views).some((view) => Object.keys(view.world_candidates).length > 0);
+    this.hasRobotsOnSite = this.worldPaths.length > 0 || this.hasSearches || Object.keys(data.world_positions).length > 0;
     if (this.hasRobotsOnSite || this.egos.includes("world")) {
       this.site = new SiteView(this.map);
       this.site.include(Object.values(data.summary.configuration?.beacons ?? {}));
@@ -245,7 +246,8 @@ class Report {
     this.beacons = Object.fromEntries(Object.entries(this.showsSite || ego === "world" ? data.summary.configuration?.beacons ?? {} : {}).filter(([, position]) => position));
     const [hasTags, hasBeacons] = [Object.values(data.pairs[ego]).some(({ as_tag }) => as_tag.includes("1")), Object.keys(this.beacons).length > 0];
     const linkStates = [...this.linkStates, ...(data.losses.length ? LOSS_STATES : [])];
-    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, linkStates });
+    const hasSearches = this.showsSite && this.hasSearches;
+    this.map.describe($("map-legend"), { ego, isBodyFrame, isWorldFrame, hasTruth, hasObstacles, hasTags, hasBeacons, hasSearches, linkStates });
     this.showsCandidates = null; // The next instant zooms the map again.
     if (this.showsSite) this.site.fit();
     this.drawInstant();
@@ -471,7 +473,9 @@ class Report {
     const trailsOf = (paths, isTruth) => paths.map(([name, [xs, ys]]) => ({ name, xs: recent(xs), ys: recent(ys), isTruth }));
     const trails = [...trailsOf(Object.entries(data.truth), true), ...trailsOf(this.worldPaths, false)];
     const withoutAnchors = (peers) => Object.fromEntries(Object.entries(peers).filter(([name]) => !Object.hasOwn(this.beacons, name)));
-    const views = this.egos.map((ego) => [ego, { world_pose: rowAt(data.views[ego].world_pose ?? [], index), peers: withoutAnchors(this.peersOf(ego)) }]);
+    const views = this.egos.map((ego) => [ego, {
+      world_pose: rowAt(data.views[ego].world_pose ?? [], index), world_candidates: data.views[ego].world_candidates[index], peers: withoutAnchors(this.peersOf(ego)),
+    }]);
     // A robot without a heading has no world pose, so the world sees it as it sees a tag.
     const positions = Object.entries(data.world_positions).map(([name, { pose, ellipse }]) =>
       [name, { pose: rowAt(pose, index), ellipse: rowAt(ellipse, index), status: "position", has_heading: false }]);

@@ -27,6 +27,12 @@ function siteMembers(views) {
   return new Map([...members].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })));
 }
 
+/** Return name -> the candidates of the search on the site map, given ego -> {world_candidates, silence}. */
+function siteCandidates(views) {
+  const searched = Object.entries(views).filter(([, { world_candidates, silence }]) => world_candidates?.length && !silence);
+  return Object.fromEntries(searched.map(([name, { world_candidates }]) => [name, world_candidates]));
+}
+
 /**
  * Offer the robots as viewpoints, and the site too if `onSite` is given. `ego` is null while the site is shown.
  * The list beside the map follows the choice.
@@ -69,9 +75,10 @@ class SiteView {
   /** `scene` holds further fields of the map's scene, such as its incidents. */
   draw(views, scene) {
     const members = siteMembers(views);
-    if (this.include([...members.values()].map(({ pose }) => pose))) this.fit();
+    const searched = siteCandidates(views);
+    if (this.include([...members.values(), ...Object.values(searched).flat()].map(({ pose }) => pose))) this.fit();
     $("frame").textContent = "world frame";
-    this.map.draw({ ego: "world", isWorldFrame: true, pose: [0, 0, 0], peers: Object.fromEntries(members), trails: [], links: [], ...scene });
+    this.map.draw({ ego: "world", isWorldFrame: true, pose: [0, 0, 0], peers: Object.fromEntries(members), searched, trails: [], links: [], ...scene });
     const cells = ({ pose, has_heading, ellipse, source }) => {
       const heading = has_heading ? (Math.atan2(Math.sin(pose[2]), Math.cos(pose[2])) * 180) / Math.PI : null;
       return [fixed(pose?.[0], 2), fixed(pose?.[1], 2), fixed(heading, 0, "°"), fixed(ellipse?.[0], 2), source ?? "–"];
