@@ -21,7 +21,7 @@ def find_mapped_links(records: Records, site_map: OccupancyMap) -> Iterator[set[
         at = _find_world_positions(records, formation.stamp)
         pairs = {(min(edge.a, edge.b), max(edge.a, edge.b)) for edge in formation.edges}
         located = ((a, b) for a, b in pairs if a in at and b in at)
-        yield {(a, b) for a, b in located if site_map.obstacles.count([[*at[a], *at[b]]])[0]}
+        yield {(a, b) for a, b in located if not site_map.are_clear([at[a]], [at[b]])[0]}
 
 
 def _find_world_positions(records: Records, stamp: float) -> dict[str, Array]:

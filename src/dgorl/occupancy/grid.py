@@ -131,6 +131,10 @@ class OccupancyMap:
         """Return which world positions (N, 2) lie in a free cell of the grid."""
         return np.asarray(self.states_at(positions) == FREE)
 
+    def are_clear(self, starts: ArrayLike, ends: ArrayLike) -> NDArray[np.bool_]:
+        """Return which lines between the world positions ``starts`` and ``ends`` (N, 2) cross no obstacle."""
+        return np.asarray(self.obstacles.count(np.column_stack([starts, ends])) == 0)
+
     def states_at(self, positions: se2.Array) -> Cells:
         """Return the states at world positions (N, 2). The outside is unknown."""
         is_inside = self.contains(positions)

@@ -6,6 +6,8 @@ near follows from the ranges so far, and from the distances at which working rad
 The distance must be known from the estimate, from the last range between parked robots, or from ranges to two other
 surveyed anchors. Two anchors leave a flip ambiguity, and the nearer position counts unless the link ended at its
 longest range. In a large team, only the neighborhood is checked. A restart of the estimator forgets an old fault.
+
+Walls cut links too, so a link that the site map shows blocked is no evidence.
 """
 
 from __future__ import annotations
@@ -18,10 +20,11 @@ from itertools import combinations
 from math import hypot, inf, nextafter, sqrt
 from typing import NamedTuple
 
+from dgorl.configuration import site_map_of
 from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.silence.tuning import SILENCE
 from dgorl.estimator.standstill import is_stationary
-from dgorl.estimator.store.segments import Segment
+from dgorl.estimator.store.segments import WORLD_KEY, Segment
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, MAX_ODOMETRY_GAP_S
 from dgorl.estimator.tracking.track import Track
@@ -157,10 +160,21 @@ class _Surroundings:
         """Return whether missing ranges between two radios count against the radio ``name``."""
         beacons = self.view.given.beacons
         if name in beacons:
-            return other in self.heard and other not in beacons
+            return other in self.heard and other not in beacons and not self._is_blocked(name, other)
         # If both are silent, the one that stopped first is blamed. If they stopped together, both are.
         known = self.radios.by_name
-        return self.is_on(other) and known.get(other, _UNHEARD).heard_at >= known[name].heard_at
+        has_outlasted = known.get(other, _UNHEARD).heard_at >= known[name].heard_at
+        return self.is_on(other) and has_outlasted and not self._is_blocked(name, other)
+
+    def _is_blocked(self, name: str, other: str) -> bool:
+        """Return whether both radios have world positions, between which the site map has an obstacle."""
+        if self.view.given.site_map is None or not {name, other} <= self._world_positions.keys():
+            return False
+        return not self._is_clear(self._world_positions[name], self._world_positions[other])
+
+    def _is_clear(self, start: complex, end: complex) -> bool:
+        site_map = site_map_of(self.view.given)
+        return site_map is None or bool(site_map.are_clear([(start.real, start.imag)], [(end.real, end.imag)])[0])
 
     def _parked_distances(self, name: str) -> Iterator[float]:
         """Yield the last ranges that still hold because neither end has moved. This needs no pose."""
@@ -184,11 +198,17 @@ class _Surroundings:
         beacons = self.view.given.beacons
         if (position := beacons.get(name)) is None:
             return
+        anchor = complex(*position)
         for other, radio in self.heard.items():
             if self._is_witness(other, name):
                 ranges = sorted((meters, at) for each, meters in radio.partners.items() if (at := beacons.get(each)))
-                circles = [(complex(*at) - complex(*position), meters) for meters, at in ranges[:3]]
-                if distances := [abs(each) for each in _find_positions(circles)]:
+                circles = [(complex(*at) - anchor, meters) for meters, at in ranges[:3]]
+                offsets = _find_positions(circles)
+                if other not in self._world_positions and not all(
+                    self._is_clear(anchor, anchor + each) for each in offsets
+                ):
+                    continue
+                if distances := [abs(each) for each in offsets]:
                     yield min(distances) if self._has_stopped_within_reach(name, other) else max(distances)
 
     def _has_stopped_within_reach(self, name: str, partner: str) -> bool:
@@ -209,6 +229,19 @@ class _Surroundings:
                 current = self._segment(key.robot)
                 if current is not None and current.key == key and self._is_witness(key.robot, name):
                     yield hypot(*seen.pose[:2]) + sqrt(max(seen.covariance[:2, :2].trace(), 0.0))
+
+    @cached_property
+    def _world_positions(self) -> dict[str, complex]:
+        """The positions of the surveyed beacons and of the robots with a world pose. Only a site map needs them."""
+        if self.view.given.site_map is None:
+            return {}
+        positions = {}
+        for state in reversed(self._states):  # The tracks come before the coarse poses, and replace them.
+            if WORLD_KEY in state.members:
+                for key, seen in state.relative(WORLD_KEY).items():
+                    if (current := self._segment(key.robot)) is not None and current.key == key:
+                        positions[key.robot] = complex(*seen.pose[:2])
+        return positions | {name: complex(*at) for name, at in self.view.given.beacons.items() if at is not None}
 
     @cached_property
     def _states(self) -> list[TeamState]:
