@@ -19,6 +19,7 @@ SOURCES = {
     "archives/4robots": _TIERS,
     "nav2/": "runs of simulated robots under Nav2, which docs/reference/nav2.md describes",
     "plaza": _CORA,
+    "office/": "intel/WiFi-Location-Core-PE-and-Measurement-Database on GitHub",
     "murp": "mit-acl/murp-datasets on GitHub",
     "rssi/wsr_wifi.csv": "the dataset of Harvard's WSR Toolbox",
 }

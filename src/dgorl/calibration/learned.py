@@ -8,6 +8,7 @@ from math import sqrt
 from statistics import median
 from typing import Any, Literal
 
+from dgorl.calibration.clear_ranges import replay_clear_links
 from dgorl.calibration.devices import fit_devices, shifted, weighted_mean
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.recording import FITTED_KINDS
@@ -19,6 +20,7 @@ from dgorl.estimator.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.clear_links import with_clear_biases
 from dgorl.evaluation.sensors import NOISE
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Fix, Height, Odometry, RelativePose, YawRate
@@ -53,6 +55,8 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     """
     configuration = log.settings({"period": CHECKPOINT_INTERVAL, "neighbourhood": "all"})
     calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
+    if calibration is not None:
+        calibration = with_clear_biases(calibration, replay_clear_links(log, configuration))
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Fix | Height | RelativePose | YawRate)
     )

@@ -6,16 +6,17 @@ from dataclasses import replace
 
 import numpy as np
 
+from dgorl.calibration.clear_ranges import find_truly_blocked
 from dgorl.calibration.comparison import compare
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.motion import fit_motion
 from dgorl.calibration.sensors import fit_bearings, fit_ranges, fit_rssi
 from dgorl.calibration.statistics import FEWEST
 from dgorl.errors import LogError
-from dgorl.io.text import brief
+from dgorl.io.text import brief, counted
 from dgorl.logs.log import Log
 from dgorl.logs.truth import fixed_truth
-from dgorl.measurements import Scalar
+from dgorl.measurements import Range, Scalar
 from dgorl.sensing.kinds import BY_NAME, robots_of
 
 FITTED_KINDS = ("rssi", "range", "bearing")
@@ -29,7 +30,14 @@ def fit_recording(log: Log) -> tuple[Fit, ...]:
     Raises LogError if nothing can be fitted.
     """
     fits = [*fit_motion(log)] if log.robots else []
+    blocked = find_truly_blocked(log)
+    if blocked:
+        log = replace(
+            log, measurements=tuple(m for m in log.measurements if not (isinstance(m, Range) and m in blocked))
+        )
     log, notes = _with_surveyed_beacons(log)
+    if blocked:
+        notes.append(f"The site map shows {counted(len(blocked), 'range')} blocked, and only the others are fitted.")
     rssi, ranges, bearings = (compare(log, BY_NAME[name]) for name in FITTED_KINDS)
     fits += [fit_rssi(rssi)] if len(rssi.stamp) >= FEWEST else []
     fits += fit_ranges(ranges) if len(ranges.stamp) >= FEWEST else []

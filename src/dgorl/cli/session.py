@@ -13,6 +13,7 @@ from typing import Any
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
+from dgorl.calibration.clear_ranges import find_clear_links, list_world_paths
 from dgorl.cli.advice import POORLY_LOCATED, as_sentences
 from dgorl.cli.floor import assess_if_possible, draw_floor
 from dgorl.cli.table import print_summary
@@ -33,6 +34,7 @@ from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment
 from dgorl.evaluation.links import count_recorded
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
@@ -47,7 +49,7 @@ from dgorl.evaluation.result_folder import (
     smoothed_files,
     unrecorded_results,
 )
-from dgorl.evaluation.sensors import as_rows, describe_late_ranges, describe_wrong_settings
+from dgorl.evaluation.sensors import describe_late_ranges, describe_wrong_settings, list_judged_rows
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.evaluation.tag_links import with_tag_readings
@@ -150,7 +152,8 @@ def _print_diagnosis(summary: Mapping[str, Any], session: Session, console: Cons
 
 def _is_poor(records: Records, configuration: Configuration) -> bool:
     """Return whether a run located little or wrongly, excluded a robot, or estimated a large sensor error."""
-    pairs, rows = list(records.between_robots()), [row for last in records.calibrations[-1:] for row in as_rows(last)]
+    pairs = records.between_robots()
+    rows = list_judged_rows(records)
     located = sum(int(pair.located.sum()) for pair in pairs)
     shares: dict[str, list[float]] = {}
     for pair in pairs:
@@ -168,11 +171,11 @@ def _is_poor(records: Records, configuration: Configuration) -> bool:
     )
 
 
-def _diagnose(log: Log, configuration: Configuration) -> list[dict[str, Any]]:
+def _diagnose(log: Log, configuration: Configuration, links: ClearLinks | None) -> list[dict[str, Any]]:
     """Return the entries of the summary's ``diagnosis``. Trying all repairs would take longer than the run."""
     report = FitReport()
     with Failures().guard(()):  # The checks use the estimator, whose internal errors must not cost the results.
-        report = check_log_quickly(log, configuration)
+        report = check_log_quickly(log, configuration, links)
     return [
         {"what": each.what, "advice": each.advice, "is_explained": each in report.mistakes, "settings": {}}
         for each in (*report.mistakes, *report.remarks)
@@ -286,6 +289,9 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         records = replace(records, trace=trace and trace.since(float(records.stamps[0])))
         if configuration.clock == "shared":
             records = with_tag_readings(records, shown_log.measurements, corrected)
+        records = replace(
+            records, clear_links=find_clear_links(shown_log, corrected, list_world_paths(records.team_poses))
+        )
         if session.estimator in OURS:
             about |= _explain_poor_results(session, log, records, configuration)
         if (session.site_map or configuration.site_map) and not has_world_frame(records):
@@ -337,7 +343,7 @@ def _explain_poor_results(session: Session, log: Log, records: Records, configur
     """Return the summary's entries on likely mistakes and on missing world poses. ``log`` has its corrections."""
     entries: dict[str, Any] = {}
     if session.may_have_mistakes and _is_poor(records, configuration):
-        entries["diagnosis"] = _diagnose(crop(session.log, session.span), configuration)
+        entries["diagnosis"] = _diagnose(crop(session.log, session.span), configuration, records.clear_links)
     fixes = [m for m in log.measurements if isinstance(m, Fix)]
     if missing := describe_missing_world(records, configuration.status, fixes):
         entries["no_world_pose"] = missing

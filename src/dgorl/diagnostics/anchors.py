@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration, merge, site_map_of
 from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.multilateration import Fit, Mask, Rounds, collect_rounds
 from dgorl.diagnostics.repairs.streams import Link, height_gap, split_into_links
@@ -109,6 +109,8 @@ def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True
         return []
     heights = heights_of(log.measurements)
     rounds, claims, is_in_meters = collect_rounds(links, heights, configuration), [], True
+    if rounds is not None and (site_map := site_map_of(configuration)) is not None:
+        rounds = rounds.without_blocked(site_map)
     if rounds is not None and len(rounds.stamps) >= _LEAST_ROUNDS:
         finding, repair = _judge_survey(rounds, configuration)
         if repair is None or _spoils_rounds(repair, rounds):

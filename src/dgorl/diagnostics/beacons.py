@@ -18,8 +18,9 @@ from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.findings import Finding, ok, problem, warning
 from dgorl.estimate import Status
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.logs.log import Log
-from dgorl.measurements import known_at
+from dgorl.measurements import Range, known_at
 from dgorl.replay import replay
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import robots_of
@@ -46,8 +47,15 @@ Distances = Mapping[tuple[str, str], tuple[float, float]]
 """The estimated distance between each two beacons and its uncertainty, in meters."""
 
 
-def check_beacons(log: Log, configuration: Configuration) -> Iterator[Finding]:
-    """Report beacons whose configured positions contradict the measurements. This needs two or more positions."""
+def check_beacons(log: Log, configuration: Configuration, links: ClearLinks | None = None) -> Iterator[Finding]:
+    """Report beacons whose configured positions contradict the measurements. This needs two or more positions.
+
+    If the site map blocks some ranges, only those of the clear ``links`` count.
+    """
+    if links is not None:
+        log = replace(
+            log, measurements=tuple(m for m in log.measurements if not isinstance(m, Range) or m in links.clear)
+        )
     positions = {name: position for name, position in configuration.beacons.items() if position is not None}
     maps = list(_maps(log, configuration, sorted(positions))) if len(positions) > 1 else []
     found = _measured_distances(maps)

@@ -14,6 +14,7 @@ from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.verdicts import Source
 from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.outages import describe_outages, outages_in
 from dgorl.evaluation.overturned import find_overturned
 from dgorl.evaluation.records import graphs_of
@@ -25,11 +26,17 @@ from dgorl.sensing.faults import STOPPED, SensorFault
 
 
 def check_incidents(
-    log: Log, configuration: Configuration, *, with_stalls: bool = True, with_obstacles: bool = False
+    log: Log,
+    configuration: Configuration,
+    *,
+    with_stalls: bool = True,
+    with_obstacles: bool = False,
+    links: ClearLinks | None = None,
 ) -> Iterator[Finding]:
     """Warn of silent radios, wrong fixes and mounts, and of robots that stood while their wheels turned.
 
     ``with_obstacles`` adds the share of blocked ranges. It suits only a log that fits, because mistakes look alike.
+    Stalls need clear ``links``, if the site map blocks any.
     """
     robots = sorted(set(log.robots) - configuration.tags)
     if not any(isinstance(m, Range | Fix) for m in log.measurements):
@@ -68,7 +75,7 @@ def check_incidents(
         yield report(each["sensor"], each["what"], each["advice"])
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
-    stalls = list_stalls(spans, find_overturned(events))
+    stalls = list_stalls(spans, find_overturned(events), links)
     yield from (warning("wheels", what, advice) for what, advice in describe_stalls(stalls))
 
 

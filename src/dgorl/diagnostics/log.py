@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from itertools import pairwise
 
 import numpy as np
 
+from dgorl.calibration.clear_ranges import replay_clear_links
 from dgorl.configuration import Configuration, Motion, merge
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
@@ -27,6 +28,7 @@ from dgorl.diagnostics.tags import check_tags
 from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.account import KIDNAPPED, account_of
@@ -46,15 +48,16 @@ def check_log(log: Log) -> tuple[Finding, ...]:
     configuration = merge(Configuration(), log.configuration, str(log.path))
     names, fit = tuple(check_setting_names(log, configuration)), partial(try_repairs, log, configuration)
     log, configuration = apply_corrections(log, configuration)
-    findings = (*dict.fromkeys(_check_data(log, configuration, fit)), *names)
+    find_links = cache(partial(replay_clear_links, log, configuration))
+    findings = (*dict.fromkeys(_check_data(log, configuration, fit, find_links)), *names)
     if not _has_problem(findings):  # Wrong units or clocks would make right initial poses look wrong.
         findings += tuple(check_initial_poses(log, configuration))
     if log.live is not None or not log.robots or _has_problem(findings):
         return (*findings, *coincident_beacons(configuration))
-    return (*findings, *check_beacons(log, configuration))
+    return (*findings, *check_beacons(log, configuration, find_links()))
 
 
-def check_log_quickly(log: Log, configuration: Configuration) -> FitReport:
+def check_log_quickly(log: Log, configuration: Configuration, links: ClearLinks | None = None) -> FitReport:
     """Make the checks that need no replay. The ``remarks`` on ground truth need not explain a poor estimate."""
     corrected, remaining = apply_corrections(log, configuration)
     odometry, is_shared = odometry_by_robot(corrected), remaining.clock == "shared"
@@ -63,7 +66,7 @@ def check_log_quickly(log: Log, configuration: Configuration) -> FitReport:
     if unusable := tuple(finding for finding in checked if finding.level is Level.PROBLEM):
         return FitReport(unusable)
     bearings, truth, inverted = _check_against_odometry(corrected, odometry, remaining)
-    mistakes = find_quick_mistakes(log, configuration, inverted)
+    mistakes = find_quick_mistakes(log, configuration, inverted, links)
     # Wrong odometry also disagrees with sound bearings and ground truth.
     return FitReport(tuple(mistakes)) if mistakes else FitReport(tuple(bearings), tuple(truth))
 
@@ -79,7 +82,9 @@ def _has_problem(findings: Sequence[Finding]) -> bool:
     return any(finding.level == Level.PROBLEM for finding in findings)
 
 
-def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitReport]) -> Iterator[Finding]:
+def _check_data(
+    log: Log, configuration: Configuration, fit: Callable[..., FitReport], find_links: Callable[[], ClearLinks | None]
+) -> Iterator[Finding]:
     if not log.measurements:
         yield problem(AREA, f"{log.path}: the log has no measurements", "record odometry, and ranges or RSSI")
         yield from _account(log)
@@ -103,7 +108,7 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
     clocks = list(check_clocks(_by_author(log), odometry)) if is_shared else []
     bearings, truth, inverted = _check_against_odometry(log, odometry, configuration)
     is_unusable = _has_problem([*clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
-    report = FitReport() if is_unusable or not log.robots else fit(inverted)
+    report = FitReport() if is_unusable or not log.robots else fit(inverted, find_links())
     yield from (*report.mistakes, *report.remarks, *report.untested)
     repaired = merge(configuration, report.settings, "the repairs")
     yield from check_plausibility(log, odometry, repaired)
@@ -117,7 +122,9 @@ def _check_data(log: Log, configuration: Configuration, fit: Callable[..., FitRe
         yield ok(AREA, f"{what} from t = {start:.12g} s{date_suffix(start)}")
     yield from check_heights(log, configuration) if is_shared and not report.mistakes else ()
     if (is_shared or log.live) and not is_unusable:
-        yield from check_incidents(log, configuration, with_stalls=not report.mistakes, with_obstacles=report.is_sound)
+        yield from check_incidents(
+            log, configuration, with_stalls=not report.mistakes, with_obstacles=report.is_sound, links=find_links()
+        )
     yield from (*bearings, *truth)
     yield from check_maps(log, configuration) if is_shared else ()
     yield from check_stray_fixes(log, configuration)

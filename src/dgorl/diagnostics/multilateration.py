@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from dgorl.configuration import Configuration
 from dgorl.diagnostics.repairs.streams import Link, interpolate_ranges
 from dgorl.estimator.store.heights import Heights
+from dgorl.occupancy.grid import OccupancyMap
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
 
@@ -93,6 +94,13 @@ class Rounds:
             key: value[rows] for key, value in vars(self).items() if isinstance(value, np.ndarray)
         }
         return replace(self, tags=tuple(self.tags[row] for row in rows), **arrays)
+
+    def without_blocked(self, site_map: OccupancyMap) -> Rounds:
+        """Return the ranges that a map shows clear from the best positions, in the rounds that keep at least three."""
+        starts = np.broadcast_to(self.fit().positions[:, None], self.places.shape)
+        is_clear = site_map.are_clear(starts.reshape(-1, 2), self.places.reshape(-1, 2)).reshape(self.sigmas.shape)
+        clear = replace(self, sigmas=np.where(is_clear, self.sigmas, np.inf))
+        return clear.take(np.flatnonzero(clear.is_measured.sum(axis=1) >= 3))
 
     def fit_offset(self) -> Fit:
         """Return the best fit in which all ranges are too long by the same amount, which is its ``excess``."""

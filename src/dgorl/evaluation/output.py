@@ -33,7 +33,13 @@ from dgorl.evaluation.metrics import summarize
 from dgorl.evaluation.outages import describe_outages
 from dgorl.evaluation.overturned import find_overturned
 from dgorl.evaluation.records import PairRecord, Records
-from dgorl.evaluation.sensors import as_rows, describe_wrong_settings, find_usual_odometry, suggest_settings
+from dgorl.evaluation.sensors import (
+    as_rows,
+    describe_wrong_settings,
+    find_usual_odometry,
+    list_judged_rows,
+    suggest_settings,
+)
 from dgorl.evaluation.stalls import find_stalls
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.evaluation.world_scores import find_lone_truth, score_world_poses
@@ -105,18 +111,19 @@ def write(
     if link_rows:
         write_lines(directory / "links.csv", links_lines(link_rows))
     calibration = as_rows(records.calibrations[-1]) if records.calibrations else []
+    judged = list_judged_rows(records)
     supplied = supplied_settings(configuration)
     removals = {} if base is None else find_removals(supplied_settings(base), supplied)
     summary = {
         **about,
         **summarize(records),
         "calibration": calibration,
-        **({"wrong_settings": wrong} if (wrong := describe_wrong_settings(calibration, configuration)) else {}),
-        **({"suggested_settings": suggest_settings(calibration, configuration)} if wrong else {}),
+        **({"wrong_settings": wrong} if (wrong := describe_wrong_settings(judged, configuration)) else {}),
+        **({"suggested_settings": suggest_settings(judged, configuration)} if wrong else {}),
         "odometry": find_usual_odometry(records.calibrations),
         "suspected": find_suspicions(records.between_robots()),
         "faulty": find_suspicions(records.between_robots(), overturned, with_cleared=False),
-        "stalls": find_stalls(records.between_robots(), overturned),
+        "stalls": find_stalls(records.between_robots(), overturned, records.clear_links),
         **({"overturned": overturned} if overturned else {}),
         "links": link_rows,
         **_distribution(records, configuration),

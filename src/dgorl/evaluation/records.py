@@ -30,6 +30,7 @@ from dgorl.estimate import (
 from dgorl.estimator.events import Event
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.trace import Trace
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.outages import Outages, outages_in
 from dgorl.measurements import WORLD
 from dgorl.replay import Tick
@@ -143,6 +144,7 @@ class Records:
         trace: The innovations and the weights of the hypotheses, if they were collected.
         verdicts: For each ego robot, the status of its world pose by update time. Updates without one are omitted.
         world_candidates: For each ego robot, its candidates on the site map by update time, in the updates with any.
+        clear_links: What the site map shows of the ranges at the robots' world poses, if it blocks any.
     """
 
     egos: tuple[str, ...]
@@ -168,6 +170,7 @@ class Records:
     trace: Trace | None = None
     verdicts: Mapping[str, Mapping[float, WorldStatus]] = field(default_factory=dict)
     world_candidates: Mapping[str, Mapping[float, tuple[WorldCandidate, ...]]] = field(default_factory=dict)
+    clear_links: ClearLinks | None = None
 
     def of(self, ego: str) -> dict[str, PairRecord]:
         """Return the records of one ego robot by peer name, without ``world``."""
@@ -296,11 +299,11 @@ def graphs_of(estimates: Iterable[Estimate]) -> list[OptimizedGraph]:
     return graphs
 
 
-def truth_at(truth: Mapping[str, Array], robot: str, t: Array) -> Array:
+def truth_at(truth: Mapping[str, Array], robot: str, t: Array, maximum_gap: float = MAXIMUM_GAP) -> Array:
     """Interpolate a robot's true pose T_log_robot at the times ``t`` of shape (T,), and return shape (T, 3).
 
-    The result is NaN outside the ground truth and inside gaps longer than 1 s. Headings are interpolated along the
-    shorter arc. ``world`` is at the origin.
+    The result is NaN outside the ground truth and inside gaps longer than ``maximum_gap`` seconds. Headings are
+    interpolated along the shorter arc. ``world`` is at the origin.
     """
     if robot == WORLD:
         return np.zeros((len(t), 3))
@@ -317,7 +320,7 @@ def truth_at(truth: Mapping[str, Array], robot: str, t: Array) -> Array:
     pose = known[before, 1:] + share[:, None] * step
     pose[:, 2] = wrap(pose[:, 2])
     exact = np.minimum(np.abs(t - stamps[before]), np.abs(t - stamps[after])) < 1e-6
-    inside = (t >= stamps[0]) & (t <= stamps[-1]) & (gap <= MAXIMUM_GAP)
+    inside = (t >= stamps[0]) & (t <= stamps[-1]) & (gap <= maximum_gap)
     pose[~(exact | inside)] = np.nan
     return np.asarray(pose)
 

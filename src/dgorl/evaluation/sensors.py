@@ -11,6 +11,8 @@ from typing import Any, NamedTuple
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamCalibration
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.evaluation.clear_links import LEAST_OFFSET_M, with_clear_biases
+from dgorl.evaluation.records import Records
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.sensing.range_offsets import find_biased_radio
 
@@ -59,7 +61,7 @@ class WrongSetting(NamedTuple):
 
 
 SETTINGS: Mapping[str, Setting] = {
-    "range_bias": Setting("ranging", "offset", 0.4, " m", sub),
+    "range_bias": Setting("ranging", "offset", LEAST_OFFSET_M, " m", sub),
     "rssi_at_1m": Setting("radio", "rssi_at_1m_dbm", 18.0, " dBm", lambda _, learned: learned),
     "speed_scale": Setting("devices", "linear_scale", 0.25, "", mul),
     "turn_scale": Setting("devices", "angular_scale", 0.25, "", mul),
@@ -84,6 +86,11 @@ def as_rows(calibration: TeamCalibration) -> list[dict[str, Any]]:
         }
         for learned in (*calibration.parameters, *calibration.noise)
     ]
+
+
+def list_judged_rows(records: Records) -> list[dict[str, Any]]:
+    """Return the rows of a run's last calibration by which its settings are judged, without blocked ranges."""
+    return as_rows(with_clear_biases(records.calibrations[-1], records.clear_links)) if records.calibrations else []
 
 
 def plural_name(kind: str) -> str:

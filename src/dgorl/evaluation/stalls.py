@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.overturned import Overturned, is_overturned
 from dgorl.evaluation.records import PairRecord
 from dgorl.io.dates import date_suffix
@@ -21,7 +22,9 @@ MOST_NAMED = 5
 ADVICE = "the estimate ignores that motion; look for walls, thresholds and slippery floors at those places"
 
 
-def find_stalls(records: Iterable[PairRecord], overturned: Overturned | None = None) -> dict[str, list[list[float]]]:
+def find_stalls(
+    records: Iterable[PairRecord], overturned: Overturned | None = None, links: ClearLinks | None = None
+) -> dict[str, list[list[float]]]:
     """Return the spans in which the estimates have reported each robot as stalled, except in ``overturned`` merges."""
     found: dict[str, list[Sequence[float]]] = {}
     for record in records:
@@ -30,11 +33,16 @@ def find_stalls(records: Iterable[PairRecord], overturned: Overturned | None = N
         ):
             rows = np.flatnonzero(np.diff(flags, prepend=False, append=False)).reshape(-1, 2)
             found.setdefault(robot, []).extend(record.t[np.minimum(rows, len(record.t) - 1)].tolist())
-    return list_stalls(found, overturned)
+    return list_stalls(found, overturned, links)
 
 
-def list_stalls(spans: Mapping[str, Spans], overturned: Overturned | None = None) -> dict[str, list[list[float]]]:
-    """Join each robot's spans that overlap or nearly do, and return the long ones outside ``overturned`` merges."""
+def list_stalls(
+    spans: Mapping[str, Spans], overturned: Overturned | None = None, links: ClearLinks | None = None
+) -> dict[str, list[list[float]]]:
+    """Join each robot's spans that overlap or nearly do, and return the long ones outside ``overturned`` merges.
+
+    A stall is left out if too few of the ``links`` were clear meanwhile.
+    """
     listed = {}
     for robot, own in sorted(spans.items()):
         joined: list[list[float]] = []
@@ -45,7 +53,8 @@ def list_stalls(spans: Mapping[str, Spans], overturned: Overturned | None = None
                 joined[-1][1] = max(joined[-1][1], end)
             else:
                 joined.append([start, end])
-        listed[robot] = [span for span in joined if span[1] - span[0] >= SHORTEST_STALL_S]
+        long = (span for span in joined if span[1] - span[0] >= SHORTEST_STALL_S)
+        listed[robot] = [span for span in long if links is None or links.can_show_stall(robot, *span)]
     return {robot: own for robot, own in listed.items() if own}
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
@@ -13,7 +13,7 @@ from dgorl.configuration import Configuration, Correction, merge
 from dgorl.diagnostics.conventions import Axis
 from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.repairs import clues
-from dgorl.diagnostics.repairs.candidates import When, list_repairs
+from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
 from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
@@ -22,6 +22,7 @@ from dgorl.diagnostics.repairs.search import Search, Trial
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.tuning import TUNING
+from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.io.dates import date_suffix
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections
@@ -55,12 +56,16 @@ class FitReport:
 
 @one_blas_thread
 def try_repairs(
-    log: Log, configuration: Configuration, inverted: Mapping[Axis, Collection[str]] = MappingProxyType({})
+    log: Log,
+    configuration: Configuration,
+    inverted: Mapping[Axis, Collection[str]] = MappingProxyType({}),
+    links: ClearLinks | None = None,
 ) -> FitReport:
     """Judge how well the ranges of a log fit its odometry, and try the repairs.
 
     ``inverted`` names the robots whose axes point against their ground truth, which proposes a repair. Neither the
-    judge nor the replay sees the ground truth itself.
+    judge nor the replay sees the ground truth itself. If the site map blocks some ranges, an offset is tried only if
+    the clear ``links`` show one.
     """
     streams = _streams_of(log, configuration)
     broken = dict(_find_broken_streams(streams))
@@ -69,7 +74,7 @@ def try_repairs(
     if not (windows := choose_windows(streams, events, {name for names in broken.values() for name in names})):
         unjudged = note(AREA, "the log has too little motion or too few ranges to test the installation", _DRIVE)
         return FitReport(faults, tuple(_note_reversing(streams, Change())), (unjudged,) * bool(streams.ranges))
-    repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
+    repairs = _choose_repairs(streams, windows, inverted, links)
     search = Search(windows, repairs)
     search.run()
     proof = _prove(search)
@@ -112,12 +117,12 @@ def try_repairs(
 
 @one_blas_thread
 def find_quick_mistakes(
-    log: Log, configuration: Configuration, inverted: Mapping[Axis, Collection[str]]
+    log: Log, configuration: Configuration, inverted: Mapping[Axis, Collection[str]], links: ClearLinks | None = None
 ) -> list[Finding]:
     """Report broken sensors, or else a simple mistake, such as a wrong sign or two swapped radios.
 
-    The work is bounded, and no replay proves the repair, so the findings have no settings. ``inverted`` is as for
-    :func:`try_repairs`.
+    The work is bounded, and no replay proves the repair, so the findings have no settings. ``inverted`` and ``links``
+    are as for :func:`try_repairs`.
     """
     streams = _streams_of(log, configuration)
     if broken := [finding for finding, _ in _find_broken_streams(streams)]:
@@ -128,13 +133,21 @@ def find_quick_mistakes(
             windows.append(window)
     if not windows:
         return []
-    repairs = list(list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted))
+    repairs = _choose_repairs(streams, windows, inverted, links)
     if facts := [fact for repair in repairs if repair.is_plain and (fact := repair.describe())]:
         return list(dict.fromkeys(problem(AREA, fact.what, fact.remedy) for fact in facts))
     search = Search(windows, repairs)
     search.run_quickly()
     given, mistakes = with_agent_corrections(log, configuration), search.mistakes if _is_healthy(search) else []
     return [_describe_mistake(mistake, given, streams, is_written=False) for mistake in mistakes]
+
+
+def _choose_repairs(
+    streams: Streams, windows: Sequence[Window], inverted: Mapping[Axis, Collection[str]], links: ClearLinks | None
+) -> list[Repair]:
+    repairs = list_repairs(streams, max(window.ranges[-1].stamp for window in windows), inverted)
+    tries_offsets = links is None or links.shows_offset
+    return [each for each in repairs if tries_offsets or each.kind != "offset"]
 
 
 def _streams_of(log: Log, configuration: Configuration) -> Streams:

@@ -70,7 +70,10 @@ def contents(
     is shown on a common time axis. Control characters in all text are escaped.
     ``used_map`` is the estimator's map, which is drawn unless ``site_map`` gives another picture.
     """
-    summary = {**summary, "stalls": find_stalls(records.between_robots(), summary.get("overturned"))}
+    summary = {
+        **summary,
+        "stalls": find_stalls(records.between_robots(), summary.get("overturned"), records.clear_links),
+    }
     in_graph = {robot for formation in records.formations for robot in formation.robots if robot != WORLD}
     pairs = {ego: records.of(ego) for ego in records.egos}
     robots = sorted({*pairs, *(peer for peers in pairs.values() for peer in peers), *records.truth, *in_graph})
