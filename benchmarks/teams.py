@@ -13,6 +13,7 @@ SEEDS = 5
 WAREHOUSE = Scenario(robots=4, area=24.0, steps=480, period=0.25, speed=0.7, route="warehouse", parked=3.0)
 UWB = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, nlos=0.1, nlos_burst=2.5, nlos_excess=0.9)
 RACKS = replace(WAREHOUSE, sensors=("range",), range_bias=0.07, gyro=True, racks=0.4)
+REAL_RADIOS = Scenario(sensors=("range",), period=0.25, parked=5.0, range_sigma=0.03, range_bias=0.05, multipath=True)
 RSSI = replace(
     WAREHOUSE,
     steps=240,

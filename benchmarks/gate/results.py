@@ -9,14 +9,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks import tracker_alone
-from benchmarks.gate.recorded import RECORDED, load_team
+from benchmarks.gate.recorded import OFFICE_DRIVES, RECORDED, load_team
 from benchmarks.gate.restart import replay_with_restart
 from benchmarks.gate.teams import TRACKER, GateTeam
 from benchmarks.population import judge
 from benchmarks.scoring import log_score, run, typical_error
-from dgorl import DgorlError, Log
+from dgorl import DgorlError, Fix, Log
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.evaluation.records import PairRecord, collect
+from dgorl.evaluation.world_scores import record_world_poses
 from dgorl.io.output_files import atomic_file
 
 STORED = Path(__file__).with_name("stored.csv")
@@ -54,6 +55,11 @@ def _replay(team: GateTeam, log: Log) -> list[PairRecord]:
     """Return the records of the pairs that a team's family is about."""
     if team.family == "restored":
         return collect(replay_with_restart(log, team.initial, PERIOD_S), log.truth).between_robots()
+    if team.family == "heavy_walls" or team in OFFICE_DRIVES:
+        with_lidar = {m.robot for m in log.measurements if isinstance(m, Fix)}
+        egos = [robot for robot in log.robots if robot not in with_lidar]
+        records = run(log, team.initial, egos=egos, period=PERIOD_S)
+        return [record_world_poses(records, ego) for ego in egos]
     if recording := RECORDED.get(team):
         pairs = run(log, team.initial, egos=recording.egos, period=PERIOD_S).between_robots()
         return [pair for pair in pairs if pair.peer in (recording.peers or log.robots)]

@@ -10,20 +10,22 @@ from typing import NamedTuple
 from benchmarks import faults, shifts, tag_population, teams
 from benchmarks.gate import mishaps
 from benchmarks.population import Team, draw_team
+from benchmarks.teams import REAL_RADIOS
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
+from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.occupancy.grid import OccupancyMap
 
 DURATION_S, MOST_ROBOTS = 80.0, 4
 """Most families are this short and small, so that more teams fit into the gate's time."""
 LARGE_TEAMS = (8, 12, 10, 20)
 ERRANDS_S = 120.0
+HEAVY_WALLS_S = 90.0
 SHIFT_S = 360.0
 BREAK_S = 600.0
 SHIFT_AREA_M = 110.0
 """On a larger site, robots would not return from a distant errand within so short a shift."""
 STRAIGHT_S = 300.0
 """The false information that straight driving can give takes minutes to build up."""
-REAL_RADIOS = Scenario(sensors=("range",), period=0.25, parked=5.0, range_sigma=0.03, range_bias=0.05, multipath=True)
 SKIDDING_TURN_SCALE = 0.62
 TRACKER = "tracker"
 ROUND_SPAN = 10_080
@@ -227,6 +229,13 @@ def _wrong_map(number: int) -> Log:
     return replace(log, configuration={**log.configuration, "site_map": wrong})
 
 
+def _heavy_walls(number: int) -> Log:
+    """Simulate errands on the shipped floor, with one lidar or among anchors. The others must be found on the map."""
+    source = {"fixes": (), "anchors": 4} if number % 2 else {"fixes": ("map",)}
+    scenario = replace(FLOOR_TEAM, seed=number, robots=3, walls="heavy", period=0.5, parked=1.0, gyro_rate=4.0)
+    return simulate(replace(scenario, steps=round(HEAVY_WALLS_S / scenario.period), **source))
+
+
 def _fixes(number: int) -> Log:
     return _run_errands(number, ERRANDS_S, fixes=(("docks", "map", "lost", "gnss")[number % 4],))
 
@@ -339,6 +348,7 @@ FAMILIES: Mapping[str, Callable[[int], Log]] = {
     "right_map": lambda number: _building(number, declare_map=True),
     "wrong_map": _wrong_map,
     "no_map": _building,
+    "heavy_walls": _heavy_walls,
     "fixes": _fixes,
     "stays": _staying,
     "restored": lambda number: _run_errands(number, ERRANDS_S),
@@ -379,6 +389,7 @@ TEAMS = (
     *_alternating("right_map", 4100, 12),
     *_alternating("wrong_map", 4100, 12),
     *_alternating("no_map", 4100, 12),
+    *_series("heavy_walls", 4400, 8, "unknown"),
     *_series("fixes", 2400, 12, "unknown"),
     *_alternating("stays", 2500, 8),
     *_alternating("restored", 2600, 8),
