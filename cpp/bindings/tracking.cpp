@@ -244,7 +244,7 @@ nb::tuple parameters_of(const Run& run) {
   for (const SourceModel& source : mixture.model->sources) {
     const auto k = std::find(known.begin(), known.end(), source.obstacle_excess) - known.begin();
     if (k < mean.size())
-      covariance(k, k) += mixture.obstacle_size.classes.variance_of_size(source.site->statistics);
+      covariance(k, k) += variance_of_classes(mixture, source.site->statistics, mixture.has_world);
   }
   return nb::make_tuple(known, to_numpy(mean), to_numpy(covariance));
 }

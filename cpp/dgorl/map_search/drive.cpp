@@ -12,6 +12,8 @@ constexpr int kRingRanges = 3;
 // A ring allows for an excess of this length [m], or of this share of the range, and for so many sigmas.
 constexpr double kRingExcess = 4.0, kRingExcessShare = 0.4, kRingSigmas = 4.0;
 
+constexpr double kLongestLeg = 20.0;  // No robot drives this far [m] between two keyframes.
+
 // What one link has measured so far.
 struct LinkRecord {
   double stamp;
@@ -55,7 +57,8 @@ Drive read_drive(const MapSearchModel& model, const Window& window, int member, 
                  const std::vector<Peer>& peers) {
   std::vector<Leg> legs = read_legs(window, member, first);
   const auto is_unknown = [&](const Leg& leg) {
-    return !(leg.position_variance < square(model.tuning.lost_sigma_m));
+    return !(leg.position_variance < square(model.tuning.lost_sigma_m) &&
+             leg.motion.position().norm() < kLongestLeg && leg.heading_variance < kPi);
   };
   const auto known = std::find_if(legs.rbegin(), legs.rend(), is_unknown).base();
   Drive drive{{known, legs.end()}, {}, known != legs.begin()};

@@ -10,6 +10,7 @@ namespace dgorl::map_search {
 namespace {
 
 constexpr int kAreaSamples = 4000;  // So many points measure the free share of an area.
+constexpr double kMostDraws = 2e6;  // This bounds the time for an area that is nearly solid.
 // A shorter motion [m] is noise at rest, which meets no wall.
 constexpr double kLeastMotion = 0.02;
 
@@ -76,7 +77,8 @@ std::vector<Particle> draw_particles(const MapSearchModel& model, const std::opt
       std::min(tuning.first_density, tuning.most_first_particles * kAreaSamples / (free * area));
   std::vector<Particle> particles;
   if (free == 0 || density < tuning.least_density) return particles;
-  const double draws = std::max(density * area, tuning.most_particles * kAreaSamples / free);
+  const double draws =
+      std::min(std::max(density * area, tuning.most_particles * kAreaSamples / free), kMostDraws);
   for (double k = 0.0; k < draws; ++k) {
     const Vector2 position = draw();
     if (!map.is_free(position)) continue;
@@ -182,7 +184,8 @@ class Filter {
       particles_[k].log_weight += share * std::log(densities[k]);
       density += weights_[k] * densities[k];
     }
-    conclude_weighing(range.share * std::log(density / tuning_.chance_density));
+    const double span = std::max(range.value, 0.0) + tuning_.chance_sigmas * range.sigma;
+    conclude_weighing(range.share * std::log(density * span));
   }
 
   // `gain` is the log likelihood of the last measurement beyond that of chance. Its sum is Page's test.

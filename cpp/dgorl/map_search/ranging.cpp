@@ -13,7 +13,7 @@ constexpr int kRays = 3, kMostDirections = 4096;
 // a sigma on, so that its last entry lies at about 250 sigmas.
 constexpr double kShortestError = 5.0, kFirstStep = 0.25;
 constexpr int kEvenSteps = 48, kSteps = 128;
-constexpr double kStepGrowth = 0.3;
+constexpr double kCurve = 0.15;
 
 // Rays in all directions from the located end of a range. Each is cast when the first particle needs it,
 // because that costs far less than one ray for each particle.
@@ -81,14 +81,14 @@ class Fan {
 // Returns the error of an entry of the table in sigmas, and the nearest entry of an error.
 double error_at(int step) {
   const double even = kFirstStep * step - kShortestError;
-  return even + 0.25 * kStepGrowth * kFirstStep * 2.0 * square(std::max(step - kEvenSteps, 0));
+  return even + kFirstStep * kCurve * square(std::max(step - kEvenSteps, 0));
 }
 
 int step_of(float sigmas) {
-  constexpr auto kCurve = static_cast<float>(0.5 * kStepGrowth);
+  constexpr auto kTwice = static_cast<float>(2.0 * kCurve);
   float step = (sigmas + static_cast<float>(kShortestError)) / static_cast<float>(kFirstStep);
   if (step > kEvenSteps)
-    step = kEvenSteps + (std::sqrt(1.0F + 4.0F * kCurve * (step - kEvenSteps)) - 1.0F) / (2.0F * kCurve);
+    step = kEvenSteps + (std::sqrt(1.0F + 2.0F * kTwice * (step - kEvenSteps)) - 1.0F) / kTwice;
   return static_cast<int>(std::clamp(step + 0.5F, 0.0F, kSteps - 1.0F));
 }
 
@@ -132,10 +132,10 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
     const Obstacles obstacles{1.0 * count, statistics.mapped_spread * count};
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
     for (int k = 0; k < ExcessClasses::kCount; ++k) {
-      const double density =
-          range_density(error, range.sigma, obstacles, ExcessClasses::size_of(statistics, k));
-      table[cell] += static_cast<float>(probabilities[k] * density / kRays);
-      of_classes[k] += shares[cell] * density;
+      const double size = ExcessClasses::size_of(statistics, k);
+      table[cell] +=
+          static_cast<float>(probabilities[k] / kRays * range_density(error, range.sigma, obstacles, size));
+      of_classes[k] += shares[cell] * symmetric_density(error, range.sigma, obstacles, size);
     }
   }
   excess.weigh(statistics, of_classes,

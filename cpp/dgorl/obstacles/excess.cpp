@@ -11,6 +11,9 @@ namespace {
 constexpr double kPassingShare = kBlockedTime / (kClearTime + kBlockedTime);
 constexpr double kOutlierDensity = 2e-4;  // One range in 250 lies anywhere within 20 m [1/m].
 constexpr double kNegligibleMean = 0.05;  // An exponential with this mean, in sigmas of the noise, is zero.
+// Each obstacle hides the direct path with this probability. The range then follows a reflection, whose
+// excess is so many times longer. In a real office, one in 20 ranges behind several walls is 18 m too long.
+constexpr double kDetourShare = 0.02, kDetourFactor = 8.0;
 const double kClassStep = std::log(2.0);
 
 double normal_density(double x, double sigma) {
@@ -37,9 +40,18 @@ double range_density(double error, double sigma, const Obstacles& obstacles, dou
   if (count > 0.0) {
     const double opaque = std::min(2.0 * square(count) / (obstacles.spread + square(count)), 1.0);
     of_site += opaque * (skewed_density(error, sigma, size * count / opaque) - of_site);
+    const double detour = skewed_density(error, sigma, kDetourFactor * size * count);
+    of_site += std::min(kDetourShare * count, 0.5) * (detour - of_site);
   }
   const double with_person = skewed_density(error, sigma, kTypicalExcess + size * count);
   return of_site + kPassingShare * (with_person - of_site) + kOutlierDensity;
+}
+
+double symmetric_density(double error, double sigma, const Obstacles& obstacles, double size) {
+  const double rest = error - size * obstacles.count;
+  const double width = std::sqrt(square(sigma) + square(size) * obstacles.spread);
+  const double of_site = normal_density(rest, width);
+  return of_site + kPassingShare * (skewed_density(rest, width, kTypicalExcess) - of_site) + kOutlierDensity;
 }
 
 ExcessClasses ExcessClasses::around(const ObstacleStatistics& statistics, const ObstacleExcess& estimate) {
@@ -74,15 +86,6 @@ double ExcessClasses::likely_size(const ObstacleStatistics& statistics) const {
   double steps = 0.0;
   for (int k = 0; k < kCount; ++k) steps += shares[k] * (k - kTypical);
   return statistics.excess_m * std::exp2(steps);
-}
-
-double ExcessClasses::variance_of_size(const ObstacleStatistics& statistics) const {
-  const Values shares = probabilities(statistics);
-  const double likely = likely_size(statistics);
-  double sum = 0.0;
-  for (int k = 0; k < kCount; ++k)
-    sum += shares[k] * square(likely * std::log(size_of(statistics, k) / likely));
-  return sum;
 }
 
 double ExcessClasses::mean_square_size(const ObstacleStatistics& statistics) const {

@@ -11,8 +11,13 @@ namespace dgorl {
 // Returns the probability density [1/m] of the `error` [m] of a range, beyond its distance and its offsets.
 // One obstacle adds `size` [m] on average, and all else adds noise with the standard deviation `sigma` [m].
 // The excess of the obstacles has their mean and variance, and is either zero or exponential. A person may
-// block any link.
+// block any link, and a few ranges follow a reflection.
 double range_density(double error, double sigma, const Obstacles& obstacles, double size);
+
+// Returns that density if the excess is normal. It weighs the classes, whose size must cover the whole
+// variance, because a Kalman filter uses nothing else. The long tails above would explain away the largest
+// errors.
+double symmetric_density(double error, double sigma, const Obstacles& obstacles, double size);
 
 // The evidence for each class. Each has twice the size of the one before, and one has the typical size.
 class ExcessClasses {
@@ -32,8 +37,6 @@ class ExcessClasses {
   Values probabilities(const ObstacleStatistics& statistics) const;
   // Returns the geometric mean of the size [m], which unlikely classes hardly change.
   double likely_size(const ObstacleStatistics& statistics) const;
-  // Returns the variance [m^2] of the likely size, to first order.
-  double variance_of_size(const ObstacleStatistics& statistics) const;
   double mean_square_size(const ObstacleStatistics& statistics) const;
 
  private:

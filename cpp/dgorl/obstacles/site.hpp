@@ -1,9 +1,9 @@
 // The model of standing obstacles, which the tracker and all factor graphs share.
 //
 // Each of the n obstacles on a link lengthens its range by a random excess. The mean excess of one obstacle
-// is a calibration parameter of the site. The rest changes with the travel of the link's ends, and not with
-// time. A map gives n if the world positions of both ends are known. Otherwise n follows from the link's
-// length.
+// is a calibration parameter of the site (see excess.hpp). The rest changes with the travel of the link's
+// ends, and not with time. A map gives n if the world positions of both ends are known. Otherwise n follows
+// from the link's length.
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@ namespace dgorl {
 // The fields of the Python class ObstacleStatistics that the core reads. That class explains them.
 // clang-format off
 #define DGORL_OBSTACLE_STATISTICS(X) \
-  X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(excess_memory) X(excess_travel_m) \
+  X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(unweighed_sigma_m) X(excess_memory) X(excess_travel_m) \
   X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) \
   X(clear_length_m) X(spacing_m) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
   X(largest_count) X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \

@@ -222,10 +222,9 @@ class Correction {
   // The classes get the error without anything that the link's own states have absorbed.
   void weigh_classes() const {
     const Hypothesis& h = mixture_.best();
-    const Expectation e = expect(mixture_, h, z_);
     const double lasting = slow_variance(*mixture_.model, h, z_.source) + model_.link_offset;
-    const double variance = h.gaussian.variance(e.row) + e.second_order + z_.added_variance + noise(h, false);
-    weigh_excess_classes(mixture_, *model_.site, obstacles_, e.residual, variance + lasting);
+    weigh_excess_classes(mixture_, model_, obstacles_, expect(mixture_, h, z_),
+                         noise(h, false) + z_.added_variance + lasting);
   }
 
   bool is_parked() const { return parked_ == gap_; }

@@ -60,14 +60,16 @@ double variance_within(const ObstacleStatistics& statistics, double size) {
   return square(statistics.excess_sigma_m * size / statistics.excess_m);
 }
 
-// Where no range weighs the classes, the largest ones would widen every link for good.
+ObstacleSize find_size(const Mixture& mixture, const ObstacleStatistics& statistics) {
+  const ObstacleSize& known = mixture.obstacle_size;
+  return known.likely > 0.0 ? known : summarize(statistics, known.classes);
+}
+
 double variance_behind(const Mixture& mixture, const ObstacleStatistics& statistics,
                        const Obstacles& obstacles) {
-  const ObstacleSize& known = mixture.obstacle_size;
-  const ObstacleSize size = known.likely > 0.0 ? known : summarize(statistics, known.classes);
-  const bool is_weighed = obstacles.is_mapped && mixture.model->learns;
-  const double of_classes = is_weighed ? size.mean_square : square(size.likely);
-  return (of_classes + variance_within(statistics, size.likely)) * obstacles.spread;
+  const double likely = find_size(mixture, statistics).likely;
+  const double of_classes = variance_of_classes(mixture, statistics, obstacles.is_mapped);
+  return ObstacleExcess{likely, variance_within(statistics, likely) + of_classes}.variance_behind(obstacles);
 }
 
 }  // namespace
@@ -110,14 +112,31 @@ void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceMode
   if (obstacles.is_mapped) expected.row.add(state, obstacles.count);
 }
 
-void weigh_excess_classes(Mixture& mixture, const Site& site, const LinkObstacles& obstacles, double error,
-                          double variance) {
-  const Obstacles& present = obstacles.present;
+// The poses and the offsets have absorbed a part of what the present mean has missed. Each class therefore
+// gets the error that the range would have if the tracker had always used that class.
+void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
+                          const Expectation& expected, double noise) {
+  const ObstacleStatistics& statistics = source.site->statistics;
+  const Gaussian& gaussian = mixture.best().gaussian;
+  const int state = mixture.state_of(source.obstacle_excess);
+  const double mean = statistics.excess_m + gaussian[state];
+  const double absorbed =
+      -gaussian.covariance(expected.row, LinearForm().add(state, 1.0)) / gaussian.covariance(state, state);
+  const double sigma =
+      std::sqrt(noise + std::max(gaussian.variance(expected.row), 0.0) + expected.second_order);
   ExcessClasses::Values densities;
-  for (int k = 0; k < ExcessClasses::kCount; ++k)
+  for (int k = 0; k < ExcessClasses::kCount; ++k) {
+    const double size = ExcessClasses::size_of(statistics, k);
     densities[k] =
-        range_density(error, std::sqrt(variance), present, ExcessClasses::size_of(site.statistics, k));
-  mixture.obstacle_size.classes.weigh(site.statistics, densities, obstacles.novelty);
+        symmetric_density(expected.residual + absorbed * (size - mean), sigma, obstacles.present, size);
+  }
+  mixture.obstacle_size.classes.weigh(statistics, densities, obstacles.novelty);
+}
+
+double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics, bool is_mapped) {
+  const ObstacleSize size = find_size(mixture, statistics);
+  if (is_mapped && mixture.model->learns) return std::max(size.mean_square - square(size.likely), 0.0);
+  return square(statistics.unweighed_sigma_m * size.likely / statistics.excess_m);
 }
 
 void adopt_excess_classes(Mixture& mixture, std::size_t number) {
@@ -129,17 +148,13 @@ void adopt_excess_classes(Mixture& mixture, std::size_t number) {
   const double before = size.likely > 0.0 ? size.likely : statistics.excess_m;
   size = summarize(statistics, size.classes);
   if (size.likely == before) return;
-  // The offset of each link has absorbed what the mean has missed so far.
-  std::vector<double> direction(mixture.best().gaussian.size());
-  direction[state] = 1.0;
-  for (const TrackedLink& link : mixture.links)
-    if (link.offset != kNoState) direction[link.offset] = -link.obstacles.count;
+  std::vector<double> cross(mixture.best().gaussian.size());
   const double prior = variance_within(statistics, before);
   const double widening = std::max(variance_within(statistics, size.likely) - prior, 0.0);
   for (Hypothesis& h : mixture.hypotheses) {
-    const double unmeasured = std::min(h.gaussian.covariance(state, state) / prior, 1.0);
-    h.gaussian.add_rank_one(direction.data(), unmeasured * (size.likely - before),
-                            square(unmeasured) * widening);
+    h.gaussian.times(LinearForm().add(state, 1.0), cross.data());
+    const double scale = std::max(prior, cross[state]);
+    h.gaussian.add_rank_one(cross.data(), (size.likely - before) / scale, widening / square(scale));
   }
 }
 

@@ -38,12 +38,16 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
 void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
                    const Obstacles& obstacles, Expectation& expected);
 
-// Weighs the classes of the excess by the `error` [m] of a range, whose other causes have a `variance` [m^2].
-void weigh_excess_classes(Mixture& mixture, const Site& site, const LinkObstacles& obstacles, double error,
-                          double variance);
+// Weighs the classes of the excess by a range, of which the best hypothesis has `expected` no excess and no
+// error of its link. Without obstacles, it would have the variance `noise` [m^2].
+void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
+                          const Expectation& expected, double noise);
 
-// Lets the mean excess follow its classes, as far as the ranges have not measured it. No expected range
-// changes.
+// Returns the mean square size [m^2] of the classes beyond that of the likely one. Unless the poses are
+// `mapped`, no range weighs the classes, and the largest ones would widen every link for good.
+double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics, bool is_mapped);
+
+// Exchanges the prior of the mean excess for that of its likely class. The other states follow that mean.
 void adopt_excess_classes(Mixture& mixture, std::size_t source);
 
 // Takes over the classes of the excess, which other ranges of the site have weighed too.

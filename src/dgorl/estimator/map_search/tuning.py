@@ -56,8 +56,8 @@ class MapSearchTuning:
     error_renewal: float = 0.1
     """It scatters the systematic errors by these shares of their σ in the cloud, and of their prior σ."""
 
-    chance_density: float = 0.1
-    """In 1/m. This is about how well a cloud that knows nothing predicts a range."""
+    chance_sigmas: float = 10.0
+    """A cloud that knows nothing predicts a range to within its own length, plus so many σ."""
     chance_cost_per_m: float = 0.5
     """In nats. Such a cloud loses about this much to the walls."""
     lost_nats: float = 12.0

@@ -351,6 +351,8 @@ class ObstacleStatistics:
     """
     excess_sigma_m: float = 0.04  # chosen
     """The σ of that mean within the class of the median. It is proportional to the size of the class."""
+    unweighed_sigma_m: float = 0.11  # chosen
+    """Where no range can weigh the classes, as without world poses, this σ stands for them. It is proportional too."""
     excess_travel_m: float = 6.0  # chosen
     """A link weighs the classes once in this travel of both ends. Until then, it crosses the same obstacles."""
     excess_memory: float = 100.0  # chosen
