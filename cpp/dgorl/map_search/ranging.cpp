@@ -129,13 +129,11 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
   for (std::size_t cell = 0; cell < shares.size(); ++cell) {
     if (shares[cell] < 0.0) continue;
     const auto count = static_cast<int>(cell / kSteps);
-    const Obstacles obstacles{1.0 * count, statistics.mapped_spread * count};
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
     for (int k = 0; k < ExcessClasses::kCount; ++k) {
-      const double size = ExcessClasses::size_of(statistics, k);
-      table[cell] +=
-          static_cast<float>(probabilities[k] / kRays * range_density(error, range.sigma, obstacles, size));
-      of_classes[k] += shares[cell] * symmetric_density(error, range.sigma, obstacles, size);
+      const double density = range_density(error, range.sigma, count, ExcessClasses::size_of(statistics, k));
+      table[cell] += static_cast<float>(probabilities[k] * density / kRays);
+      of_classes[k] += shares[cell] * density;
     }
   }
   excess.weigh(statistics, of_classes,

@@ -11,6 +11,10 @@ namespace {
 constexpr double kPassingShare = kBlockedTime / (kClearTime + kBlockedTime);
 constexpr double kOutlierDensity = 2e-4;  // One range in 250 lies anywhere within 20 m [1/m].
 constexpr double kNegligibleMean = 0.05;  // An exponential with this mean, in sigmas of the noise, is zero.
+// Only this share of the links that the map shows blocked has an excess. Other obstacles are low or of glass,
+// or the line only grazes them. Without it, a few such links would pass for light walls, which misleads far
+// more than walls that are taken for too heavy.
+constexpr double kOpaqueShare = 0.7;
 // Each obstacle hides the direct path with this probability. The range then follows a reflection, whose
 // excess is so many times longer. In a real office, one in 20 ranges behind several walls is 18 m too long.
 constexpr double kDetourShare = 0.02, kDetourFactor = 8.0;
@@ -22,9 +26,10 @@ double normal_density(double x, double sigma) {
 
 // Returns the density of the sum of normal noise and an exponential with some mean.
 double skewed_density(double x, double sigma, double mean) {
+  if (mean < kNegligibleMean * sigma) return normal_density(x - mean, sigma);
   const double ratio = sigma / mean;
   const double argument = (ratio - x / sigma) / std::sqrt(2.0);
-  if (mean < kNegligibleMean * sigma || argument > 20.0) return normal_density(x - mean, sigma);
+  if (argument > 20.0) return 0.0;  // The factors below would overflow and underflow.
   return 0.5 / mean * std::exp(0.5 * square(ratio) - x / mean) * std::erfc(argument);
 }
 
@@ -34,24 +39,18 @@ double log_prior(const ObstacleStatistics& statistics, int number) {
 
 }  // namespace
 
-double range_density(double error, double sigma, const Obstacles& obstacles, double size) {
-  const double count = obstacles.count;
-  double of_site = normal_density(error, sigma);
-  if (count > 0.0) {
-    const double opaque = std::min(2.0 * square(count) / (obstacles.spread + square(count)), 1.0);
-    of_site += opaque * (skewed_density(error, sigma, size * count / opaque) - of_site);
-    const double detour = skewed_density(error, sigma, kDetourFactor * size * count);
-    of_site += std::min(kDetourShare * count, 0.5) * (detour - of_site);
-  }
-  const double with_person = skewed_density(error, sigma, kTypicalExcess + size * count);
-  return of_site + kPassingShare * (with_person - of_site) + kOutlierDensity;
-}
-
-double symmetric_density(double error, double sigma, const Obstacles& obstacles, double size) {
-  const double rest = error - size * obstacles.count;
-  const double width = std::sqrt(square(sigma) + square(size) * obstacles.spread);
-  const double of_site = normal_density(rest, width);
-  return of_site + kPassingShare * (skewed_density(rest, width, kTypicalExcess) - of_site) + kOutlierDensity;
+double range_density(double error, double sigma, double count, double size) {
+  const auto with_people = [&](double mean) {
+    const double alone = skewed_density(error, sigma, mean);
+    return alone + kPassingShare * (skewed_density(error, sigma, mean + kTypicalExcess) - alone);
+  };
+  const double clear = with_people(0.0);
+  if (count == 0.0) return clear + kOutlierDensity;
+  const double mean = size * std::max(count, 1.0);
+  const double direct = with_people(mean);
+  const double detour = skewed_density(error, sigma, kDetourFactor * mean);
+  const double blocked = direct + std::min(kDetourShare * count, 0.5) * (detour - direct);
+  return clear + kOpaqueShare * std::min(count, 1.0) * (blocked - clear) + kOutlierDensity;
 }
 
 ExcessClasses ExcessClasses::around(const ObstacleStatistics& statistics, const ObstacleExcess& estimate) {

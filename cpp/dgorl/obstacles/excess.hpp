@@ -9,15 +9,10 @@
 namespace dgorl {
 
 // Returns the probability density [1/m] of the `error` [m] of a range, beyond its distance and its offsets.
-// One obstacle adds `size` [m] on average, and all else adds noise with the standard deviation `sigma` [m].
-// The excess of the obstacles has their mean and variance, and is either zero or exponential. A person may
-// block any link, and a few ranges follow a reflection.
-double range_density(double error, double sigma, const Obstacles& obstacles, double size);
-
-// Returns that density if the excess is normal. It weighs the classes, whose size must cover the whole
-// variance, because a Kalman filter uses nothing else. The long tails above would explain away the largest
-// errors.
-double symmetric_density(double error, double sigma, const Obstacles& obstacles, double size);
+// The map has an expected `count` of obstacles on its link. Either the signal passes them, or each adds
+// `size` [m] on average, in an exponential sum. A person may block any link, and a few ranges follow a
+// reflection. All else adds noise with the standard deviation `sigma` [m].
+double range_density(double error, double sigma, double count, double size);
 
 // The evidence for each class. Each has twice the size of the one before, and one has the typical size.
 class ExcessClasses {

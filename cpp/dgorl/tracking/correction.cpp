@@ -470,6 +470,7 @@ class Correction {
     u.variance += shared_second_order(h, b);
     inform_fault_test(h, b, u);
     apply(mixture_, h, u.cross, u.innovation, u.variance);
+    if (obstacles_.present.is_mapped && obstacles_.present.count > 0.0) hold_range_calibration(h, u);
     if (hides_rotation(h)) hold_rotation(h, u);
   }
 
@@ -521,6 +522,24 @@ class Correction {
     const double kept = std::max(parent.of_poses - square(moved) / u.variance, 0.0);
     h.links[number_].test.absorb(moved * u.innovation / u.variance / parent.unit,
                                  (kept + parent.expected.second_order) / square(parent.unit));
+  }
+
+  // Undoes the correction of the offsets and the scale of the ranges, unless `apply` has held them. The
+  // excess is not exactly proportional to the count of obstacles, so they would absorb a part of it, and
+  // spoil the clear links.
+  void hold_range_calibration(Hypothesis& h, const KalmanUpdate& u) const {
+    if (!mixture_.model->learns || mixture_.holds_offsets) return;
+    std::vector<double> part(h.gaussian.size());
+    const auto hold = [&](int parameter) {
+      if (const int state = mixture_.state_of(parameter); state != kNoState) part[state] = u.cross[state];
+    };
+    hold(model_.gain);
+    for (const TrackedMember& member : mixture_.members) {
+      const int own = member.offsets[z_.source];
+      hold(own);
+      if (own != kNoParameter) hold(mixture_.model->parameters[own].parent);
+    }
+    h.gaussian.undo_update(part.data(), u.innovation, u.variance);
   }
 
   // Undoes the correction of the mean heading, which is the rotation of the formation in the shape frame.

@@ -128,7 +128,7 @@ void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const Lin
   for (int k = 0; k < ExcessClasses::kCount; ++k) {
     const double size = ExcessClasses::size_of(statistics, k);
     densities[k] =
-        symmetric_density(expected.residual + absorbed * (size - mean), sigma, obstacles.present, size);
+        range_density(expected.residual + absorbed * (size - mean), sigma, obstacles.present.count, size);
   }
   mixture.obstacle_size.classes.weigh(statistics, densities, obstacles.novelty);
 }
