@@ -131,7 +131,7 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
     const auto count = static_cast<int>(cell / kSteps);
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
     for (int k = 0; k < ExcessClasses::kCount; ++k) {
-      const double density = range_density(error, range.sigma, count, ExcessClasses::size_of(statistics, k));
+      const double density = range_density(statistics, k, error, range.sigma, count);
       table[cell] += static_cast<float>(probabilities[k] * density / kRays);
       of_classes[k] += shares[cell] * density;
     }

@@ -18,6 +18,8 @@ constexpr double kOpaqueShare = 0.7;
 // Each obstacle hides the direct path with this probability. The range then follows a reflection, whose
 // excess is so many times longer. In a real office, one in 20 ranges behind several walls is 18 m too long.
 constexpr double kDetourShare = 0.02, kDetourFactor = 8.0;
+// A saturating excess grows with this power of the count, and so few sites are expected to have one.
+constexpr double kSaturationPower = 0.4, kSaturationLogOdds = -1.5;
 const double kClassStep = std::log(2.0);
 
 double normal_density(double x, double sigma) {
@@ -33,24 +35,34 @@ double skewed_density(double x, double sigma, double mean) {
   return 0.5 / mean * std::exp(0.5 * square(ratio) - x / mean) * std::erfc(argument);
 }
 
-double log_prior(const ObstacleStatistics& statistics, int number) {
-  return -0.5 * square((number - ExcessClasses::kTypical) * kClassStep / statistics.excess_log_sigma);
+double log_prior_of_size(const ObstacleStatistics& statistics, int number) {
+  const double log_ratio = std::log(ExcessClasses::size_of(statistics, number) / statistics.excess_m);
+  return -0.5 * square(log_ratio / statistics.excess_log_sigma);
 }
 
 }  // namespace
 
-double range_density(double error, double sigma, double count, double size) {
+double range_density(const ObstacleStatistics& statistics, int number, double error, double sigma,
+                     double count) {
   const auto with_people = [&](double mean) {
     const double alone = skewed_density(error, sigma, mean);
     return alone + kPassingShare * (skewed_density(error, sigma, mean + kTypicalExcess) - alone);
   };
   const double clear = with_people(0.0);
   if (count == 0.0) return clear + kOutlierDensity;
-  const double mean = size * std::max(count, 1.0);
+  const double acting = ExcessClasses::acting_count(std::max(count, 1.0), number >= ExcessClasses::kSizes);
+  const double mean = ExcessClasses::size_of(statistics, number) * acting;
   const double direct = with_people(mean);
   const double detour = skewed_density(error, sigma, kDetourFactor * mean);
   const double blocked = direct + std::min(kDetourShare * count, 0.5) * (detour - direct);
   return clear + kOpaqueShare * std::min(count, 1.0) * (blocked - clear) + kOutlierDensity;
+}
+
+double ExcessClasses::acting_count(double count, double saturation) {
+  if (saturation == 0.0) return count;
+  const double saturated =
+      2.0 * std::pow(0.5 * std::max(count, 1.0), kSaturationPower) * std::min(count, 1.0);
+  return count + saturation * (saturated - count);
 }
 
 ExcessClasses ExcessClasses::around(const ObstacleStatistics& statistics, const ObstacleExcess& estimate) {
@@ -60,7 +72,7 @@ ExcessClasses ExcessClasses::around(const ObstacleStatistics& statistics, const 
   ExcessClasses out;
   for (int k = 0; k < kCount; ++k)
     out.log_likelihoods_[k] =
-        -0.5 * square(std::log(size_of(statistics, k) / size)) / variance - log_prior(statistics, k);
+        -0.5 * square(std::log(size_of(statistics, k) / size)) / variance - log_prior_of_size(statistics, k);
   return out;
 }
 
@@ -72,7 +84,8 @@ void ExcessClasses::weigh(const ObstacleStatistics& statistics, const Values& de
 
 ExcessClasses::Values ExcessClasses::probabilities(const ObstacleStatistics& statistics) const {
   Values out = log_likelihoods_;
-  for (int k = 0; k < kCount; ++k) out[k] += log_prior(statistics, k);
+  for (int k = 0; k < kCount; ++k)
+    out[k] += log_prior_of_size(statistics, k) + (k < kSizes ? 0.0 : kSaturationLogOdds);
   const double best = *std::max_element(out.begin(), out.end());
   for (double& each : out) each = std::exp(each - best);
   const double total = std::accumulate(out.begin(), out.end(), 0.0);
@@ -83,7 +96,7 @@ ExcessClasses::Values ExcessClasses::probabilities(const ObstacleStatistics& sta
 double ExcessClasses::likely_size(const ObstacleStatistics& statistics) const {
   const Values shares = probabilities(statistics);
   double steps = 0.0;
-  for (int k = 0; k < kCount; ++k) steps += shares[k] * (k - kTypical);
+  for (int k = 0; k < kCount; ++k) steps += shares[k] * (k % kSizes - kTypical);
   return statistics.excess_m * std::exp2(steps);
 }
 
@@ -92,6 +105,11 @@ double ExcessClasses::mean_square_size(const ObstacleStatistics& statistics) con
   double sum = 0.0;
   for (int k = 0; k < kCount; ++k) sum += shares[k] * square(size_of(statistics, k));
   return sum;
+}
+
+double ExcessClasses::saturation(const ObstacleStatistics& statistics) const {
+  const Values shares = probabilities(statistics);
+  return std::accumulate(shares.begin() + kSizes, shares.end(), 0.0);
 }
 
 }  // namespace dgorl

@@ -8,23 +8,23 @@
 
 namespace dgorl {
 
-// Returns the probability density [1/m] of the `error` [m] of a range, beyond its distance and its offsets.
-// The map has an expected `count` of obstacles on its link. Either the signal passes them, or each adds
-// `size` [m] on average, in an exponential sum. A person may block any link, and a few ranges follow a
-// reflection. All else adds noise with the standard deviation `sigma` [m].
-double range_density(double error, double sigma, double count, double size);
-
-// The evidence for each class. Each has twice the size of the one before, and one has the typical size.
+// The evidence for each class. Each size is twice the one before, and one is the typical size.
+//
+// Each size also has a class whose excess saturates. A lidar draws furniture as many pieces and an unseen
+// room as one, and only the least hindered signals pass many walls. Two obstacles then add as much as in the
+// proportional class.
 class ExcessClasses {
  public:
-  static constexpr int kCount = 8, kTypical = 3;
+  static constexpr int kSizes = 8, kTypical = 3, kCount = 2 * kSizes;
   using Values = std::array<double, kCount>;
 
   // Returns the evidence that has led from the prior to an estimate of the size.
   static ExcessClasses around(const ObstacleStatistics& statistics, const ObstacleExcess& estimate);
   static double size_of(const ObstacleStatistics& statistics, int number) {
-    return std::ldexp(statistics.excess_m, number - kTypical);
+    return std::ldexp(statistics.excess_m, number % kSizes - kTypical);
   }
+  // Returns as how many obstacles a `count` acts on a site that saturates with some probability.
+  static double acting_count(double count, double saturation);
 
   // Adds a range that has these `densities`, and counts as a `share` of an independent one.
   void weigh(const ObstacleStatistics& statistics, const Values& densities, double share);
@@ -33,9 +33,17 @@ class ExcessClasses {
   // Returns the geometric mean of the size [m], which unlikely classes hardly change.
   double likely_size(const ObstacleStatistics& statistics) const;
   double mean_square_size(const ObstacleStatistics& statistics) const;
+  double saturation(const ObstacleStatistics& statistics) const;
 
  private:
   Values log_likelihoods_ = {};
 };
+
+// Returns the probability density [1/m] of the `error` [m] of a range under one class. That error is beyond
+// its distance and its offsets. The map has an expected `count` of obstacles on its link. Either the signal
+// passes them, or their excess is exponential. A person may block any link, and a few ranges follow a
+// reflection. All else adds noise with the standard deviation `sigma` [m].
+double range_density(const ObstacleStatistics& statistics, int number, double error, double sigma,
+                     double count);
 
 }  // namespace dgorl

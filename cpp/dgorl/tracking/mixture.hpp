@@ -32,6 +32,7 @@ struct ObstacleSize {
   ExcessClasses classes = {};
   // The likely size [m] and its mean square [m^2] at the last keyframe. They are zero before the first range.
   double likely = 0.0, mean_square = 0.0;
+  double saturation = 0.0;  // the probability of the classes that saturate
 };
 
 // What the odometry of one member has shown so far.

@@ -52,7 +52,8 @@ Obstacles find_obstacles(const Mixture& mixture, const Observation& z, const Sou
 }
 
 ObstacleSize summarize(const ObstacleStatistics& statistics, const ExcessClasses& classes) {
-  return {classes, classes.likely_size(statistics), classes.mean_square_size(statistics)};
+  return {classes, classes.likely_size(statistics), classes.mean_square_size(statistics),
+          classes.saturation(statistics)};
 }
 
 // Returns the prior variance [m^2] of the mean excess within a class of some size [m].
@@ -87,10 +88,15 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   const ObstacleStatistics& statistics = source.site->statistics;
   LinkObstacles out;
   out.present = find_obstacles(mixture, z, source);
+  out.mapped_count = out.present.is_mapped ? out.present.count : 0.0;
+  const bool shows_classes = mixture.model->learns && out.mapped_count > 0.0;
+  if (shows_classes) {
+    out.present.count = ExcessClasses::acting_count(out.mapped_count, mixture.obstacle_size.saturation);
+    out.present.spread *= out.present.count / out.mapped_count;
+  }
   out.variance = variance_behind(mixture, statistics, out.present);
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;
-  const bool shows_classes = mixture.model->learns && out.present.is_mapped && out.present.count > 0.0;
   out.novelty = shows_classes;
   if (!is_continued) return out;
   if (moving == 0.0) {  // A correction of the poses moves no obstacle onto a parked link.
@@ -127,8 +133,8 @@ void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const Lin
   ExcessClasses::Values densities;
   for (int k = 0; k < ExcessClasses::kCount; ++k) {
     const double size = ExcessClasses::size_of(statistics, k);
-    densities[k] =
-        range_density(expected.residual + absorbed * (size - mean), sigma, obstacles.present.count, size);
+    densities[k] = range_density(statistics, k, expected.residual + absorbed * (size - mean), sigma,
+                                 obstacles.mapped_count);
   }
   mixture.obstacle_size.classes.weigh(statistics, densities, obstacles.novelty);
 }

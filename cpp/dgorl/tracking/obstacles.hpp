@@ -17,7 +17,8 @@ namespace dgorl {
 
 // The obstacles on the link of one range under the best hypothesis, and their change since its last range.
 struct LinkObstacles {
-  Obstacles present = {};
+  Obstacles present = {};  // as they act
+  double mapped_count = 0.0;
   // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
   // both.
   double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;
