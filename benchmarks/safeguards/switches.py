@@ -14,6 +14,8 @@ from dgorl.estimator.tracking import model
 BLOCKED = ("nlos", "racks", "obstructed")
 FAULTS = ("faulty", "kidnapped")
 MISLEADING = ("stuck", "obstructed", *FAULTS)
+MAPPED = ("right_map", "heavy_walls")
+OBSTACLES = "sensors.statistics:STATISTICS.obstacles"
 FILTER = "sensors.statistics:STATISTICS.filter"
 _describe_source = model._describe_source
 
@@ -80,6 +82,13 @@ SWITCHES: Mapping[str, Switch] = {
     ),
     "handover": Switch(
         "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, ("creeping",)
+    ),
+    "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),
+    "particles": Switch("The search on the map", {"pipeline:locate_on_map": _argument(0)}, MAPPED),
+    "judging": _bypass("The particles' refusal of a merge", "search:passes_map", _always(True), MAPPED),
+    "aisle": _veto("The veto of an unknown aisle", "_select_matchable", _argument(3), MAPPED),
+    "narrowing": Switch(
+        "The narrower handover onto a map", {"admission.tuning:ADMISSION.mapped_variance_factor": 9.0}, MAPPED
     ),
     "mismatch": Switch(
         "The widening for a mismatch",

@@ -243,8 +243,7 @@ nb::tuple parameters_of(const Run& run) {
   auto [mean, covariance] = moments_of(mixture, states);
   for (const SourceModel& source : mixture.model->sources) {
     const auto k = std::find(known.begin(), known.end(), source.obstacle_excess) - known.begin();
-    if (k < mean.size())
-      covariance(k, k) += variance_of_classes(mixture, source.site->statistics, mixture.has_world);
+    if (k < mean.size()) covariance(k, k) += variance_of_classes(mixture, source.site->statistics);
   }
   return nb::make_tuple(known, to_numpy(mean), to_numpy(covariance));
 }

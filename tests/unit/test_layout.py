@@ -28,8 +28,9 @@ LAYERS.insert(0, "")
 
 ESTIMATOR = """
     times sensors store events recovery standstill optimization graph formation calibration expansion tracking
-    life_cycle walls world_frame admission fixes silence follower checkpoint trace removal jumps evidence calibrating
-    following parting survey search neighborhood saved pipeline checkpoint_cache arrivals output maneuvers updates
+    life_cycle walls world_frame admission fixes map_search silence follower checkpoint trace removal jumps evidence
+    calibrating following parting survey locating search neighborhood saved pipeline checkpoint_cache arrivals output
+    maneuvers updates
 """.split()  # noqa: SIM905
 """The same order among the packages and modules of the estimator."""
 

@@ -58,7 +58,7 @@ ObstacleSize summarize(const ObstacleStatistics& statistics, const ExcessClasses
 
 // Returns the prior variance [m^2] of the mean excess within a class of some size [m].
 double variance_within(const ObstacleStatistics& statistics, double size) {
-  return square(statistics.excess_sigma_m * size / statistics.excess_m);
+  return square(std::max(statistics.excess_sigma_m, statistics.excess_sigma_share * size));
 }
 
 ObstacleSize find_size(const Mixture& mixture, const ObstacleStatistics& statistics) {
@@ -66,11 +66,17 @@ ObstacleSize find_size(const Mixture& mixture, const ObstacleStatistics& statist
   return known.likely > 0.0 ? known : summarize(statistics, known.classes);
 }
 
-double variance_behind(const Mixture& mixture, const ObstacleStatistics& statistics,
-                       const Obstacles& obstacles) {
-  const double likely = find_size(mixture, statistics).likely;
-  const double of_classes = variance_of_classes(mixture, statistics, obstacles.is_mapped);
-  return ObstacleExcess{likely, variance_within(statistics, likely) + of_classes}.variance_behind(obstacles);
+// Errors of the counts bias the estimated mean toward zero, so the variance does not shrink below that of the
+// class.
+double variance_behind(const Mixture& mixture, const SourceModel& source, const Obstacles& obstacles) {
+  const ObstacleStatistics& statistics = source.site->statistics;
+  const Gaussian& gaussian = mixture.best().gaussian;
+  const int state = mixture.state_of(source.obstacle_excess);
+  const double size =
+      std::max(statistics.excess_m + gaussian.value(state), find_size(mixture, statistics).likely);
+  const double of_mean = state == kNoState ? 0.0 : gaussian.covariance(state, state);
+  const double of_classes = obstacles.is_mapped ? variance_of_classes(mixture, statistics) : 0.0;
+  return ObstacleExcess{size, of_mean + of_classes}.variance_behind(obstacles);
 }
 
 }  // namespace
@@ -94,14 +100,14 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
     out.present.count = ExcessClasses::acting_count(out.mapped_count, mixture.obstacle_size.saturation);
     out.present.spread *= out.present.count / out.mapped_count;
   }
-  out.variance = variance_behind(mixture, statistics, out.present);
+  out.variance = variance_behind(mixture, source, out.present);
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;
   out.novelty = shows_classes;
   if (!is_continued) return out;
   if (moving == 0.0) {  // A correction of the poses moves no obstacle onto a parked link.
     out.present = link.obstacles;
-    out.variance = std::max(variance_behind(mixture, statistics, out.present), link.obstacle_variance);
+    out.variance = std::max(variance_behind(mixture, source, out.present), link.obstacle_variance);
   }
   const double travel = moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
   out.covariance = std::exp(-travel / out.present.travel) * std::min(out.variance, out.earlier_variance);
@@ -118,31 +124,21 @@ void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceMode
   if (obstacles.is_mapped) expected.row.add(state, obstacles.count);
 }
 
-// The poses and the offsets have absorbed a part of what the present mean has missed. Each class therefore
-// gets the error that the range would have if the tracker had always used that class.
 void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
                           const Expectation& expected, double noise) {
   const ObstacleStatistics& statistics = source.site->statistics;
-  const Gaussian& gaussian = mixture.best().gaussian;
-  const int state = mixture.state_of(source.obstacle_excess);
-  const double mean = statistics.excess_m + gaussian[state];
-  const double absorbed =
-      -gaussian.covariance(expected.row, LinearForm().add(state, 1.0)) / gaussian.covariance(state, state);
-  const double sigma =
-      std::sqrt(noise + std::max(gaussian.variance(expected.row), 0.0) + expected.second_order);
+  const double of_poses = std::max(mixture.best().gaussian.variance(expected.row), 0.0);
+  const double sigma = std::sqrt(noise + of_poses + expected.second_order);
   ExcessClasses::Values densities;
-  for (int k = 0; k < ExcessClasses::kCount; ++k) {
-    const double size = ExcessClasses::size_of(statistics, k);
-    densities[k] = range_density(statistics, k, expected.residual + absorbed * (size - mean), sigma,
-                                 obstacles.mapped_count);
-  }
+  for (int k = 0; k < ExcessClasses::kCount; ++k)
+    densities[k] = range_density(statistics, k, expected.residual, sigma, obstacles.mapped_count);
   mixture.obstacle_size.classes.weigh(statistics, densities, obstacles.novelty);
 }
 
-double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics, bool is_mapped) {
+double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics) {
+  if (!mixture.has_world || !mixture.model->learns) return 0.0;
   const ObstacleSize size = find_size(mixture, statistics);
-  if (is_mapped && mixture.model->learns) return std::max(size.mean_square - square(size.likely), 0.0);
-  return square(statistics.unweighed_sigma_m * size.likely / statistics.excess_m);
+  return std::max(size.mean_square - square(size.likely), 0.0);
 }
 
 void adopt_excess_classes(Mixture& mixture, std::size_t number) {
@@ -151,7 +147,7 @@ void adopt_excess_classes(Mixture& mixture, std::size_t number) {
   if (!source.site || state == kNoState) return;
   const ObstacleStatistics& statistics = source.site->statistics;
   ObstacleSize& size = mixture.obstacle_size;
-  const double before = size.likely > 0.0 ? size.likely : statistics.excess_m;
+  const double before = size.likely > 0.0 ? size.likely : ExcessClasses().likely_size(statistics);
   size = summarize(statistics, size.classes);
   if (size.likely == before) return;
   std::vector<double> cross(mixture.best().gaussian.size());

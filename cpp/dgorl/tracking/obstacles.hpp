@@ -44,9 +44,9 @@ void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceMode
 void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
                           const Expectation& expected, double noise);
 
-// Returns the mean square size [m^2] of the classes beyond that of the likely one. Unless the poses are
-// `mapped`, no range weighs the classes, and the largest ones would widen every link for good.
-double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics, bool is_mapped);
+// Returns the mean square size [m^2] of the classes beyond that of the likely one. It is zero where no range
+// can weigh them, because the largest ones would widen every link for good.
+double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics);
 
 // Exchanges the prior of the mean excess for that of its likely class. The other states follow that mean.
 void adopt_excess_classes(Mixture& mixture, std::size_t source);

@@ -67,6 +67,7 @@ class Refusal(Enum):
     UNDETERMINED = "the measurements leave a pose undetermined"
     STRAYED = "the handover to the tracker ends far from them"
     TOO_UNCERTAIN = "they are too uncertain"
+    SHORT_PATH = "the path is too short to be checked on the site map"
     UNLIKELY_ON_MAP = "the particles on the site map lie elsewhere"
 
 

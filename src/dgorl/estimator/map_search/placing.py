@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from dgorl._core import rotate_covariance
+from dgorl._core import Cloud, rotate_covariance
 from dgorl.estimator.admission.admit import Origin, Refusal, admit, refuse, refusing_undetermined
 from dgorl.estimator.fixes.alignment import WorldPose
 from dgorl.estimator.fixes.merging import propose_world_pose
@@ -15,34 +15,42 @@ from dgorl.estimator.graph.component import Component, Step
 from dgorl.estimator.life_cycle.losses import without_members
 from dgorl.estimator.map_search.clouds import Candidate, MapSearch
 from dgorl.estimator.map_search.tuning import MAP_SEARCH
-from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.standstill import MOTION
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world_frame import find_track_of
+from dgorl.se2 import Array
 
 Searches = Mapping[SegmentKey, MapSearch]
 
 
-def measure_support(searches: Searches, component: Component) -> dict[SegmentKey, float]:
-    """Return the probability that each fitting cloud gives to its robot's world pose in a component."""
-    shares = {}
-    for key in searches.keys() & component.sequences.keys() if component.has_world else ():
-        search = searches[key]
-        path = component.sequences[key]
-        if search.cloud is not None and search.is_fitting and path.first <= search.keyframe <= path.last:
-            angle = MAP_SEARCH.mode_rad if search.cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
-            shares[key] = search.cloud.share_near(path.at(search.keyframe).tolist(), MAP_SEARCH.mode_m, angle)
-    return shares
-
-
 def passes_map(searches: Searches, component: Component, now: float) -> bool:
-    """Return whether the particles allow the world poses of a component, and report those that they refuse."""
-    shares = measure_support(searches, component)
+    """Return whether the particles allow the new world poses that stage 2 has found, and report why they do not."""
+    clouds = {key: cloud for key, each in searches.items() if (cloud := _find_judge(each, component, key)) is not None}
+    travel_m = max((cloud.travel for cloud in clouds.values()), default=0.0)
+    if MOTION.negligible_motion_m < travel_m < MAP_SEARCH.trusted_travel_m:
+        refuse(Origin.SEARCH, clouds, now, Refusal.SHORT_PATH, travel_m=travel_m, limit_m=MAP_SEARCH.trusted_travel_m)
+        return False
+    poses = {key: component.sequences[key].at(searches[key].keyframe) for key in clouds}
+    shares = {key: _measure_support(cloud, poses[key]) for key, cloud in clouds.items()}
     refused = [key for key, share in shares.items() if share < MAP_SEARCH.refusing_share]
     if refused:
         numbers = {"probability": min(shares.values()), "limit": MAP_SEARCH.refusing_share}
         refuse(Origin.SEARCH, refused, now, Refusal.UNLIKELY_ON_MAP, **numbers)
     return not refused
+
+
+def _find_judge(search: MapSearch, component: Component, key: SegmentKey) -> Cloud | None:
+    """Return a robot's cloud, if it fits and a component has a world pose of that robot at its time."""
+    path = component.sequences.get(key)
+    has_pose = component.has_world and path is not None and path.first <= search.keyframe <= path.last
+    return search.cloud if has_pose and search.is_fitting else None
+
+
+def _measure_support(cloud: Cloud, pose: Array) -> float:
+    """Return the probability of a mode around a world pose (3,)."""
+    angle = MAP_SEARCH.mode_rad if cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
+    return cloud.share_near(pose.tolist(), MAP_SEARCH.mode_m, angle)
 
 
 def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held: Set[SegmentKey]) -> tuple[Track, ...]:
@@ -70,6 +78,4 @@ def _find_only(search: MapSearch) -> Candidate | None:
 
 def _to_world_pose(key: SegmentKey, found: Candidate) -> WorldPose:
     tangent = rotate_covariance(-found.pose[2], found.covariance)
-    obstacles = STATISTICS.obstacles
-    blur = np.array([1.0, 1.0, 1.0 / obstacles.matched_length_m]) * obstacles.blur_m / 2
-    return WorldPose(key, found.pose, tangent + np.diag(blur**2), ())
+    return WorldPose(key, found.pose, tangent + np.diag(np.square(MAP_SEARCH.least_sigmas)), ())

@@ -70,8 +70,15 @@ class MapSearchTuning:
     """A mode holds the particles within this distance and this angle of its mean."""
     placing_share: float = 0.99
     """A robot gets the pose of a mode with this probability."""
+    least_sigmas: tuple[float, float, float] = (0.075, 0.075, 0.01)
+    """In meters and radians. They are added to the σ of that pose, because the particles take the map for exact."""
+    trusted_travel_m: float = 5.0
+    """Robots that have begun to drive are left to the particles until one has driven this far.
+
+    Stage 2 does not know the walls on a link. On a short path, it takes a change of their excess for a heading.
+    """
     refusing_share: float = 0.1
-    """A pose from another source is refused if a mode around it would have less."""
+    """A pose from stage 2 is refused if a mode around it would have less."""
 
 
 MAP_SEARCH = MapSearchTuning()

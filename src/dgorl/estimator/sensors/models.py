@@ -251,7 +251,7 @@ class Calibration(Deferring):
         """Return the mean excess of one obstacle in meters, and the variance of that estimate."""
         typical = STATISTICS.obstacles
         if (k := self._index.get(obstacles.EXCESS)) is None:
-            return typical.excess_m, typical.excess_sigma_m**2 + typical.unweighed_sigma_m**2
+            return typical.excess_m, typical.excess_sigma_m**2
         return typical.excess_m + float(self.values[k]), float(self.covariance[k, k])
 
     def radio(self, configured: Radio) -> Radio:

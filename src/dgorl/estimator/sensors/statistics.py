@@ -349,10 +349,9 @@ class ObstacleStatistics:
 
     Real chairs add 0.01 m, loaded racks 0.22 to 0.25 m, and the walls of an office about 0.7 m.
     """
-    excess_sigma_m: float = 0.04  # chosen
-    """The σ of that mean within the class of the median. It is proportional to the size of the class."""
-    unweighed_sigma_m: float = 0.11  # chosen
-    """Where no range can weigh the classes, as without world poses, this σ stands for them. It is proportional too."""
+    excess_sigma_m: float = 0.12  # chosen
+    excess_sigma_share: float = 0.2  # chosen
+    """The σ of that mean within a class. It is this share of the class's size if that is more."""
     excess_travel_m: float = 6.0  # chosen
     """A link weighs the classes once in this travel of both ends. Until then, it crosses the same obstacles."""
     excess_memory: float = 100.0  # chosen

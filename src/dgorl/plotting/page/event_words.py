@@ -76,6 +76,7 @@ WORDINGS: Mapping[str, Wording] = {
             "dismissed": "was dismissed, because the ranges kept contradicting it",
             "strayed": "was refused, because the tracker ended far from it",
             "too_uncertain": "was refused as too uncertain",
+            "short_path": "was postponed, because the path is too short to be checked on the site map",
             "unlikely_on_map": "was refused, because the search on the site map finds the robot elsewhere",
             "undetermined": "was refused, because the measurements do not determine it",
         },
