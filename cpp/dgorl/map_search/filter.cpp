@@ -27,6 +27,10 @@ void turn(Particle& p, float angle) {
   rotate(p, (1.0F - t * t) * inverse, 2.0F * t * inverse);
 }
 
+// Returns the relative error of a scale, given its logarithm. A scale stays above a half, because no wall
+// would refute a particle that stands, or that turns the other way.
+float to_scale_error(float log_scale) { return log_scale + 0.5F * log_scale * log_scale; }
+
 // Returns a number with unit variance that is mostly near zero, given a normal one. Most drivers calibrate
 // their gyro at power-up, but some do not.
 float mostly_small(float normal) { return normal * normal * normal / std::sqrt(15.0F); }
@@ -138,7 +142,8 @@ class Filter {
         step.turn_source == TurnSource::kOdometry ? model_.with_wheels : model_.with_gyro;
     const auto as_float = [](double value) { return static_cast<float>(value); };
     const float speed_sigma = as_float(sigmas[kSpeedScale]);
-    const float by_scale = as_float(sigmas[kTurnScale] * step.motion.theta);
+    const float turn_sigma = as_float(sigmas[kTurnScale]);
+    const float turned = as_float(step.motion.theta);
     const float by_bias = as_float(sigmas[kYawRateBias] * step.duration);
     const bool is_unrested = step.turn_source == TurnSource::kGyroBeforeRest;
     const float by_start_bias = as_float(is_unrested ? model_.start_bias_sigma * step.duration : 0.0);
@@ -153,10 +158,10 @@ class Filter {
       Particle& p = particles_[k];
       const Vector2 from = record_.origin + Vector2(p.x, p.y);
       const float bias = p.errors[kYawRateBias];
-      turn(p, by_scale * with_heavy_tails(p.errors[kTurnScale]) + by_bias * bias +
+      turn(p, turned * to_scale_error(turn_sigma * p.errors[kTurnScale]) + by_bias * bias +
                   by_start_bias * mostly_small(bias) + by_curvature * p.errors[kCurvature] +
                   heading_noise * random_.normal());
-      const float scale = 1.0F + speed_sigma * with_heavy_tails(p.errors[kSpeedScale]);
+      const float scale = 1.0F + to_scale_error(speed_sigma * p.errors[kSpeedScale]);
       p.x += scale * (p.c * motion[0] - p.s * motion[1]) + position_noise * random_.normal();
       p.y += scale * (p.s * motion[0] + p.c * motion[1]) + position_noise * random_.normal();
       rotate(p, motion[2], motion[3]);

@@ -78,6 +78,10 @@ class Fan {
   std::vector<std::optional<Entries>> rays_;
 };
 
+// Returns a range offset in its standard deviations, given a normal number. Uncalibrated radios can be a
+// meter off.
+float with_heavy_tails(float normal) { return normal * (1.0F + normal * normal / 8.0F); }
+
 // Returns the error of an entry of the table in sigmas, and the nearest entry of an error.
 double error_at(int step) {
   const double even = kFirstStep * step - kShortestError;

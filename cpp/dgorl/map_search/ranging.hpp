@@ -12,8 +12,4 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
                                  const std::vector<float>& weights, const LocatedRange& range,
                                  const Vector2& antenna, const Vector2& origin, ExcessClasses& excess);
 
-// Returns a systematic error in its standard deviations, given a normal number. Its tails are heavy, because
-// some sensors are far worse than their prior.
-inline float with_heavy_tails(float normal) { return normal * (1.0F + normal * normal / 8.0F); }
-
 }  // namespace dgorl::map_search

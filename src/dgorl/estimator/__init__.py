@@ -9,6 +9,7 @@
 - ``world_frame``: the record of the world frame, and the table by which world poses are given up.
 - ``parting``: divides a component whose groups have lost contact, and keeps their coarse poses in a coasting track.
 - ``survey``: returns the world frame of surveyed beacons to a team that has lost it.
+- ``locating``: the pipeline's search on the site map, whose particle filters are in ``map_search``.
 - ``search``: the pipeline's search step, whose merges start new tracks.
 - ``admission``: the one way into a track, which widens and judges proposed poses.
 - ``fixes``: proposes the world poses that fixes give.

@@ -41,13 +41,21 @@ def locate_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Che
 def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     world = find_track_of(checkpoint.tracks, WORLD_KEY)
     step = replace(step, valid_from=_find_valid_times(checkpoint, step))
-    if world is None or not step.valid_from:
+    if world is None or not step.valid_from or _is_map_doubted(checkpoint, world):
         return replace(checkpoint, map_searches={})
     doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
     searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
     tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
     tracks = place_found(searches, step, tracks, checkpoint.robots.excluded)
     return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
+
+
+def _is_map_doubted(checkpoint: Checkpoint, world: Track) -> bool:
+    """Return whether the best witnesses drive through walls: the robots with fixes, or else most located ones."""
+    records = {key: record for key, record in checkpoint.world.walls.items() if key in world.paths}
+    with_fixes = [record for record in records.values() if len(record.trail)]
+    witnesses = with_fixes or list(records.values())
+    return 2 * sum(record.is_doubted for record in witnesses) > len(witnesses)
 
 
 def _find_valid_times(checkpoint: Checkpoint, step: Step) -> dict[SegmentKey, float]:

@@ -72,6 +72,12 @@ def test_ranges_to_anchors_show_the_excess():
     assert learned_excess(replay(rooms(1, 0.3, 80, has_anchors=True))) == pytest.approx(0.3, abs=0.06)
 
 
+def test_masonry_is_learned_as_an_excess_and_not_as_an_offset():
+    records = replay(rooms(1, 0.9, 80, has_anchors=True))
+    assert learned_excess(records) == pytest.approx(0.9, abs=0.15)
+    assert max(abs(each.value) for each in records.calibrations[-1].parameters if each.name == "range_bias") < 0.15
+
+
 def test_only_a_site_with_a_map_has_the_parameter():
     assert learned_excess(replay(rooms(4, 0.3), site_map=None)) is None
 

@@ -188,6 +188,7 @@ NUMBERS: Mapping[str, str] = {
     "jumps": "jumps so far: {}",
     "lasted_s": "for {} s",
     "limit": "limit {}",
+    "travel_m": "driven {} m",
     "limit_m": "limit {} m",
     "misfit": "misfit of {}",
     "misled": "misled robots: {}",

@@ -1,0 +1,126 @@
+"""A robot without a pose drives along corridors. The parked robot r1 stands in a dock, whose fix gives the world frame."""
+
+from itertools import pairwise
+from math import atan2, dist, pi, remainder, tau
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import dgorl
+from dgorl import Fix, Log, Odometry, Range, se2
+from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
+from dgorl.estimator.locating import locate_on_map
+from dgorl.estimator.map_search.placing import passes_map
+from dgorl.estimator.store.segments import WORLD_KEY
+from dgorl.logs.log import in_order
+from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
+
+STEP_S = 0.5
+CELL_M = 0.05
+HALF_WIDTH_M = 0.5
+ROUTE = ((2.0, 2.0), (12.0, 2.0), (12.0, 8.0), (15.0, 8.0), (15.0, 5.0))
+TWIN = tuple((x + 20.0, y) for x, y in ROUTE)
+PARKED = (2.0, 9.0, 0.0)
+
+
+def corridors(*routes, origin=(0.0, 0.0, 0.0)):
+    """Return a map of 40 by 10 m that is solid except along some routes, and around r1."""
+    cells = np.full((200, 800), OCCUPIED, np.uint8)
+    for ends in (*(pair for route in routes for pair in pairwise(route)), (PARKED[:2], PARKED[:2])):
+        left, bottom = ((np.min(ends, axis=0) - HALF_WIDTH_M) / CELL_M).round().astype(int)
+        right, top = ((np.max(ends, axis=0) + HALF_WIDTH_M) / CELL_M).round().astype(int)
+        cells[bottom:top, left:right] = FREE
+    return OccupancyMap.from_cells(cells, CELL_M, origin)
+
+
+def drive(route, site_map, excess_m=None):
+    """Return the log of r2 on a route in the grid's frame. It measures ranges to r1 only if they have an excess."""
+    twists = []
+    heading = 0.0
+    for a, b in pairwise(route):
+        turn = remainder(atan2(b[1] - a[1], b[0] - a[0]) - heading, tau)
+        heading += turn
+        twists += [(0.0, turn / 2.0)] * (4 if turn else 0)
+        twists += [(0.5, 0.0)] * round(dist(a, b) / 0.25)
+    poses = [se2.compose(site_map.origin, (*route[0], 0.0))]
+    parked = se2.compose(site_map.origin, PARKED)
+    measurements = [Fix("r1", STEP_S, *parked.tolist(), sigma=0.03, heading_sigma=0.02)]
+    for k, (speed, rate) in enumerate([*twists, *[(0.0, 0.0)] * 24]):
+        span = k * STEP_S, (k + 1) * STEP_S
+        poses.append(se2.compose(poses[-1], se2.arc((speed, 0.0, rate), STEP_S)))
+        measurements += [Odometry("r1", *span, 0.0, 0.0), Odometry("r2", *span, speed, rate)]
+        if excess_m is not None:
+            measurements.append(Range("r2", "r1", span[1], dist(poses[-1][:2], parked[:2]) + excess_m, 0.1))
+    truth = {"r2": np.column_stack([STEP_S * np.arange(len(poses)), poses])}
+    settings = {"site_map": site_map, "period": 1.0, "odometry": {"default": "gyro_aided"}}
+    return Log(Path("corridors"), ("r1", "r2"), in_order(measurements), truth, {}, settings, {})
+
+
+def estimates_of(log, **settings):
+    return [update.estimates["r2"] for update in dgorl.localize(log, settings, initial="unknown", egos=["r2"])]
+
+
+def assert_is_found(log):
+    """Every pose must be honest about its error, and the last one must be good."""
+    estimates = [each for each in estimates_of(log) if each.team_pose is not None]
+    errors = [se2.between(each.team_pose.pose, log.truth["r2"][round(each.stamp / STEP_S), 1:]) for each in estimates]
+    for error, each in zip(errors, estimates, strict=True):
+        assert error @ np.linalg.solve(each.team_pose.tangent_covariance, error) < 11.3
+    assert np.hypot(*errors[-1][:2]) < 0.5
+    assert abs(errors[-1][2]) < 0.1
+
+
+@pytest.mark.parametrize("origin", [(0.0, 0.0, 0.0), (5e5, 4e6, pi / 5)])
+def test_the_shape_of_a_path_finds_a_robot_without_any_range(origin):
+    assert_is_found(drive(ROUTE, corridors(ROUTE, origin=origin)))
+
+
+def test_a_path_that_fits_twice_gives_two_candidates_and_no_pose():
+    estimates = estimates_of(drive(ROUTE, corridors(ROUTE, TWIN)))
+    assert all(each.team_pose is None for each in estimates)
+    found = sorted(each.pose[0] for each in estimates[-1].world_verdict.candidates if each.probability > 0.02)
+    assert found == pytest.approx([ROUTE[-1][0], TWIN[-1][0]], abs=0.5)
+
+
+@pytest.mark.parametrize("route", [ROUTE, TWIN])
+def test_a_range_through_a_heavy_wall_chooses_between_them(route):
+    assert_is_found(drive(route, corridors(ROUTE, TWIN), excess_m=1.0))
+
+
+def test_a_path_that_fits_nowhere_gives_no_pose():
+    """The robot is on another floor, or outside the building."""
+    loop = ((0.0, 0.0), (14.0, 0.0), (14.0, 14.0), (0.0, 14.0), (0.0, 0.0))
+    assert all(each.team_pose is None for each in estimates_of(drive(loop, corridors(ROUTE))))
+
+
+def test_the_update_period_does_not_change_the_pose():
+    log = drive(ROUTE, corridors(ROUTE))
+    rare, frequent = ({each.stamp: each for each in estimates_of(log, period=period)} for period in (5.0, 1.0))
+    np.testing.assert_array_equal(rare[max(rare)].team_pose.pose, frequent[max(rare)].team_pose.pose)
+
+
+@pytest.fixture(scope="module")
+def searches():
+    """The searches at each checkpoint of a path that fits twice."""
+    found = {}
+
+    def locate(*arguments):
+        checkpoint = locate_on_map(*arguments)
+        found[checkpoint.stamp] = checkpoint.map_searches
+        return checkpoint
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("dgorl.estimator.pipeline.locate_on_map", locate)
+        estimates_of(drive(ROUTE, corridors(ROUTE, TWIN)))
+    return found
+
+
+@pytest.mark.parametrize(
+    ("pose", "passes"), [((15.0, 5.0, -pi / 2), True), ((15.0, 5.0, pi / 2), False), ((8.0, 2.0, -pi / 2), False)]
+)
+def test_the_particles_allow_only_a_pose_among_their_candidates(searches, pose, passes):
+    now = max(searches)
+    ((key, search),) = searches[now].items()
+    component = Component({key: PoseSequence(search.keyframe, np.array([pose])), WORLD_KEY: WORLD_POSES})
+    assert passes_map(searches[now], component, now) is passes
