@@ -1,4 +1,4 @@
-"""A robot without a pose drives along corridors. The parked robot r1 stands in a dock, whose fix gives the world frame."""
+"""A robot without a pose drives along corridors. The fix of r1, which stands in a dock, gives the world frame."""
 
 from itertools import pairwise
 from math import atan2, dist, pi, remainder, tau
