@@ -15,8 +15,8 @@ namespace dgorl {
 // The fields of the Python class ObstacleStatistics that the core reads. That class explains them.
 // clang-format off
 #define DGORL_OBSTACLE_STATISTICS(X) \
-  X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(excess_sigma_share) X(excess_memory) X(excess_travel_m) \
-  X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) \
+  X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(excess_sigma_share) X(excess_memory) \
+  X(excess_travel_m) X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) \
   X(clear_length_m) X(spacing_m) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
   X(largest_count) X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \
   X(map_failure_share) X(map_failure_samples) X(map_failure_memory_m)
