@@ -10,8 +10,8 @@ import dgorl
 from dgorl import Configuration, Odometry
 from dgorl.calibration.motion import fit_motion
 from dgorl.calibration.settings import settings
+from dgorl.cli.advice import list_advice
 from dgorl.cli.session import _is_poor
-from dgorl.cli.table import _describe_sensors
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.sensors import as_rows, suggest_settings
@@ -51,7 +51,8 @@ def test_a_clearly_wrong_scale_gets_an_entry_instead_of_a_note_on_obstacles(
 ):
     noise = LearnedParameter("range_noise", ("r1", robot), 1.6, 0.1, True)
     rows = as_rows(TeamCalibration(5.0, (LearnedParameter(name, (robot,), value, sigma, False),), (noise,)))
-    (line,) = _describe_sensors({"calibration": rows, "suggested_settings": suggest_settings(rows, Configuration())})
+    summary = {"calibration": rows, "suggested_settings": suggest_settings(rows, Configuration())}
+    (line,) = list_advice({**summary, "team": {"tracked_fraction": 0.3}})  # Only a poor run gets advice on noise.
     assert ("obstacles" in line) == (expected is None)
     if expected:
         (tmp_path / "scale.yaml").write_text(line.split("`")[1])

@@ -135,7 +135,7 @@ def test_the_ros_map_of_the_tutorial_measures_from_the_antennas_of_its_team_file
     for name, text in re.findall(r'```yaml title="(.+?)"\n(.*?)```', page, re.DOTALL):
         (tmp_path / name).write_text(text)
     settings = TeamFile.read(tmp_path / "cart.yaml").configuration
-    given = read_live_map(tmp_path / "cart_map.yaml", "cart", ["cart", "person"], "/", tags=["person"])
+    given = read_live_map(tmp_path / "topics.yaml", "cart", ["cart", "person"], "/", tags=["person"])
     bag_map, kind, types = with_configured_antennas(given, settings), "sensor_msgs/msg/Range", store()
     assert dict(bag_map.robots["cart"].tags) == dict(settings.antennas["cart"])
     assert "/uwb/left/badge" in expected_topics(bag_map, "cart")
