@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from collections.abc import Mapping, Set
-from hashlib import blake2b
 from math import floor, hypot, inf, log
 from typing import NamedTuple
 
