@@ -47,7 +47,7 @@ class MapSearchTuning:
     """An older range is placed by odometry, which errs by this share of the distance to the present poses."""
 
     orienting_travel_m: float = 0.7
-    """Until the robot has driven this far, resampling draws the headings anew."""
+    """Until the robot has driven this far, resampling redraws the headings uniformly."""
     jitter_share: float = 0.12
     jitter_m: float = 0.08
     jitter_rad: float = 0.04

@@ -347,7 +347,7 @@ class ObstacleStatistics:
     excess_log_sigma: float = 1.0  # chosen
     """The median and the logarithmic σ of the mean excess of one obstacle, over all sites.
 
-    Real chairs add 0.01 m, loaded racks 0.22 to 0.25 m, and the walls of an office about 0.7 m.
+    Real chairs add 0.01 m, and loaded racks 0.22 to 0.25 m. Blocked links in a real office have a median of 0.84 m.
     """
     excess_sigma_m: float = 0.12  # chosen
     excess_sigma_share: float = 0.2  # chosen

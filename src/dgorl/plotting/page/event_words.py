@@ -115,7 +115,7 @@ WORDINGS: Mapping[str, Wording] = {
     "discontinuity": Wording(
         "odometry interrupted",
         "{each} must be relocalized, because {cause}.",
-        causes={"gap": "its odometry had a gap", "new_epoch": "its odometry began anew"},
+        causes={"gap": "its odometry had a gap", "new_epoch": "its odometry restarted"},
     ),
     "source": Wording(
         "trust in fixes",
