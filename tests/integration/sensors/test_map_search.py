@@ -9,6 +9,8 @@ import pytest
 
 import dgorl
 from dgorl import Fix, Log, Odometry, Range, se2
+from dgorl.estimator.admission.admit import Refusal
+from dgorl.estimator.events import collect_events
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.locating import locate_on_map
 from dgorl.estimator.map_search.placing import passes_map
@@ -100,9 +102,8 @@ def test_the_update_period_does_not_change_the_pose():
     np.testing.assert_array_equal(rare[max(rare)].team_pose.pose, frequent[max(rare)].team_pose.pose)
 
 
-@pytest.fixture(scope="module")
-def searches():
-    """The searches at each checkpoint of a path that fits twice."""
+def record_searches(log):
+    """Return the searches at each checkpoint of a replay."""
     found = {}
 
     def locate(*arguments):
@@ -112,15 +113,28 @@ def searches():
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("dgorl.estimator.pipeline.locate_on_map", locate)
-        estimates_of(drive(ROUTE, corridors(ROUTE, TWIN)))
+        estimates_of(log)
     return found
 
 
-@pytest.mark.parametrize(
-    ("pose", "passes"), [((15.0, 5.0, -pi / 2), True), ((15.0, 5.0, pi / 2), False), ((8.0, 2.0, -pi / 2), False)]
-)
-def test_the_particles_allow_only_a_pose_among_their_candidates(searches, pose, passes):
-    now = max(searches)
+def judge(searches, now, pose):
+    """Return the reasons for which the particles refuse a world pose of the only searched robot."""
     ((key, search),) = searches[now].items()
     component = Component({key: PoseSequence(search.keyframe, np.array([pose])), WORLD_KEY: WORLD_POSES})
-    assert passes_map(searches[now], component, now) is passes
+    with collect_events(now) as events:
+        passes = passes_map(searches[now], component, now)
+    assert passes == (not events)
+    return [each.result for each in events]
+
+
+def test_the_particles_allow_only_a_pose_among_their_candidates():
+    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN)))
+    now = max(searches)
+    assert judge(searches, now, (15.0, 5.0, -pi / 2)) == []
+    assert judge(searches, now, (15.0, 5.0, pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
+    assert judge(searches, now, (8.0, 2.0, -pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
+
+
+def test_even_the_true_pose_waits_while_the_path_is_short():
+    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0))
+    assert judge(searches, 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
