@@ -72,7 +72,6 @@ nb::list list_modes(const Cloud& cloud) {
 void bind_map_search(nb::module_& m) {
   nb::class_<ExcessClasses>(m, "ExcessClasses");
   nb::class_<Cloud>(m, "Cloud")
-      .def("__len__", &Cloud::size)
       .def_prop_ro("travel", [](const Cloud& self) { return self.record().travel; })
       .def_prop_ro("misfit", [](const Cloud& self) { return self.record().misfit; })
       .def("modes", &list_modes)

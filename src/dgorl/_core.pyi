@@ -650,7 +650,6 @@ class ExcessClasses:
 class Cloud:
     """The particles of one robot's world pose. They never change."""
 
-    def __len__(self) -> int: ...
     @property
     def travel(self) -> float:
         """How far the robot has driven since its search began, in meters."""

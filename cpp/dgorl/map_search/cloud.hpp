@@ -36,7 +36,6 @@ class Cloud {
   Cloud(const std::vector<Particle>& particles, const SearchRecord& record, const MapSearchTuning& tuning);
 
   std::vector<Particle> particles() const;
-  std::size_t size() const { return stored_.size(); }
   const SearchRecord& record() const { return record_; }
   // Returns the largest modes, the likeliest first.
   const std::vector<Mode>& modes() const { return modes_; }
