@@ -51,6 +51,12 @@ double log_blocked(double excess, double variance, double per_metre) {
   return std::log(std::max(above_least, 1e-300) / (flat + tail)) - std::max(excess - flat, 0.0) / tail;
 }
 
+// The log probability that the range follows a reflection, plus the log density of its excess.
+double log_detour(double excess, double variance, const Innovation& v) {
+  const double is_longer = 0.5 * std::erfc(-excess / std::sqrt(2.0 * variance));
+  return std::log(v.detour_share * is_longer / v.detour_mean) - std::max(excess, 0.0) / v.detour_mean;
+}
+
 }  // namespace
 
 void LinkTest::observe(const Innovation& v) {
@@ -110,9 +116,12 @@ void LinkTest::judge(const Innovation& v, double dt) {
   const double drifting = log_faulty(drift, usual, v.per_metre) - log_clear(drift, usual);
   strain = std::max(strain + drifting * dt / kDriftMemory, 0.0);
   const double faulty = log_faulty(level, spread, v.per_metre);
-  // The excess of a blocked range can drift too, the more often the more obstacles there are.
-  const auto evidence = [&](double healthy, double power) {
-    const double most = is_blocked() ? -power * std::log(v.nlos_share) : INFINITY;
+  const double detour = v.detour_share > 0.0 ? log_detour(level, spread, v) : -INFINITY;
+  // The excess of a blocked range can drift too, the more often the more obstacles there are. That of a
+  // reflection drifts like a fault, because its signal arrives from another direction.
+  const auto evidence = [&](double direct, double power) {
+    const double healthy = log_sum(std::log1p(-v.detour_share) + direct, detour);
+    const double most = std::min(is_blocked() ? -power * std::log(v.nlos_share) : INFINITY, healthy - detour);
     return drifting > 0.0 ? std::max(faulty - healthy, 0.0) + std::min(drifting + strain, most)
                           : faulty - healthy;
   };

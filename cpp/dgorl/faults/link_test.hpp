@@ -26,6 +26,8 @@ struct Innovation {
   // The share of the odometry noise that is usual. The tracker can explain a fault by a sudden rise of that
   // noise.
   double usual_share = 1.0;
+  // The probability that mapped obstacles hide the direct path, and the mean excess of the reflection.
+  double detour_share = 0.0, detour_mean = 1.0;
 };
 
 struct LinkTest {

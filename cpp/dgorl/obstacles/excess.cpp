@@ -42,6 +42,10 @@ double log_prior_of_size(const ObstacleStatistics& statistics, int number) {
 
 }  // namespace
 
+Detour Detour::behind(double count, double excess) {
+  return {std::min(kDetourShare * count, 0.5), kDetourFactor * excess};
+}
+
 double range_density(const ObstacleStatistics& statistics, int number, double error, double sigma,
                      double count) {
   const auto with_people = [&](double mean) {
@@ -53,8 +57,8 @@ double range_density(const ObstacleStatistics& statistics, int number, double er
   const double acting = ExcessClasses::acting_count(std::max(count, 1.0), number >= ExcessClasses::kSizes);
   const double mean = ExcessClasses::size_of(statistics, number) * acting;
   const double direct = with_people(mean);
-  const double detour = skewed_density(error, sigma, kDetourFactor * mean);
-  const double blocked = direct + std::min(kDetourShare * count, 0.5) * (detour - direct);
+  const Detour detour = Detour::behind(count, mean);
+  const double blocked = direct + detour.share * (skewed_density(error, sigma, detour.mean) - direct);
   return clear + kOpaqueShare * std::min(count, 1.0) * (blocked - clear) + kOutlierDensity;
 }
 

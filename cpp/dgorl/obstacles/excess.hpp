@@ -39,6 +39,15 @@ class ExcessClasses {
   Values log_likelihoods_ = {};
 };
 
+// Obstacles hide the direct path with the probability `share`. The range then follows a reflection, whose
+// excess is exponential with this `mean` [m].
+struct Detour {
+  double share = 0.0, mean = 1.0;
+
+  // The map has an expected `count` of obstacles on the link. They usually add this `excess` [m].
+  static Detour behind(double count, double excess);
+};
+
 // Returns the probability density [1/m] of the `error` [m] of a range under one class. That error is beyond
 // its distance and its offsets. The map has an expected `count` of obstacles on its link. Either the signal
 // passes them, or their excess is exponential. A person may block any link, and a few ranges follow a

@@ -309,7 +309,8 @@ class Correction {
     h.links[number_].test.observe(
         {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
          e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds,
-         std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0))});
+         std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0)), obstacles_.detour.share,
+         obstacles_.detour.mean / unit});
   }
 
   // Returns the unweighted branch in which the link's error continues under a hypothesis.

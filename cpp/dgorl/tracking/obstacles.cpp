@@ -100,6 +100,10 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
     out.present.count = ExcessClasses::acting_count(out.mapped_count, mixture.obstacle_size.saturation);
     out.present.spread *= out.present.count / out.mapped_count;
   }
+  if (out.mapped_count > 0.0) {
+    const double size = std::sqrt(find_size(mixture, statistics).mean_square);
+    out.detour = Detour::behind(out.mapped_count, size * std::max(out.present.count, 1.0));
+  }
   out.variance = variance_behind(mixture, source, out.present);
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;

@@ -19,6 +19,7 @@ namespace dgorl {
 struct LinkObstacles {
   Obstacles present = {};  // as they act
   double mapped_count = 0.0;
+  Detour detour = {};
   // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
   // both.
   double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;
