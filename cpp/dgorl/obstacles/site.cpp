@@ -7,6 +7,9 @@ namespace dgorl {
 namespace {
 
 constexpr int kRays = 6;
+// The first path passes around an edge with hardly any excess. Obstacles therefore count with this power of
+// the share of the rays that are blocked. It is fitted on three lidar maps, and fits a real office too.
+constexpr double kGrazingPower = 2.0;
 using RayEnds = std::array<Vector2, kRays>;
 
 // Returns points on a circle that have zero mean and unit covariance. Sets with different numbers of `turns`
@@ -37,15 +40,18 @@ Obstacles Site::between(const Vector2& a, const Vector2& b, double sigma) const 
   static const RayEnds around_b = sample_circle(2, 1.1);
   double sum = 0.0;
   double squares = 0.0;
+  double blocked = 0.0;
   for (int k = 0; k < kRays; ++k) {
     const int count =
         map->count_between(a + statistics.blur_m * around_a[k], b + statistics.blur_m * around_b[k]);
     sum += count;
     squares += square(count);
+    blocked += count > 0;
   }
+  const double weight = std::pow(blocked / kRays, kGrazingPower) / kRays;
   Obstacles out;
-  out.count = sum / kRays;
-  const double count_variance = squares / kRays - square(out.count);
+  out.count = weight * sum;
+  const double count_variance = weight * squares - square(out.count);
   out.spread = statistics.mapped_spread * out.count + count_variance;
   out.travel = statistics.mapped_travel_m;
   out.is_mapped = true;
