@@ -379,9 +379,9 @@ class ObstacleStatistics:
     """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
     longest_searched_run: float = 10.0  # chosen
     """That limit in a graph without world poses. The search needs the changes of a range, which the excess keeps."""
-    matched_length_m: float = 8.0  # chosen
+    matched_length_m: float = 4.0  # chosen
     """The odometry gives the shape of this much of a path to about ``blur_m``."""
-    matching_travel_m: float = 3.0  # chosen
+    matching_travel_m: float = 1.0  # chosen
     """That path is matched with the map whenever its robot has driven this far."""
     contact_cost: float = 3.0  # chosen
     """The cost in nats of a path that crosses a wall, or a meter of an obstacle. A mapped door may have opened."""
