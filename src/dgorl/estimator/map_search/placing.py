@@ -33,9 +33,12 @@ def passes_map(searches: Searches, component: Component, now: float) -> bool:
         return False
     poses = {key: component.sequences[key].at(searches[key].keyframe) for key in clouds}
     shares = {key: _measure_support(cloud, poses[key]) for key, cloud in clouds.items()}
-    refused = [key for key, share in shares.items() if share < MAP_SEARCH.refusing_share]
+    # Stage 2 adds only the ranges between newcomers to what the particles know, and a single one has none.
+    is_single = sum(key in searches for key in component.segments) == 1
+    limit = MAP_SEARCH.placing_share if is_single else MAP_SEARCH.refusing_share
+    refused = [key for key, share in shares.items() if share < limit]
     if refused:
-        numbers = {"probability": min(shares.values()), "limit": MAP_SEARCH.refusing_share}
+        numbers = {"probability": min(shares.values()), "limit": limit}
         refuse(Origin.SEARCH, refused, now, Refusal.UNLIKELY_ON_MAP, **numbers)
     return not refused
 

@@ -78,7 +78,7 @@ class MapSearchTuning:
     Stage 2 does not know the walls on a link. On a short path, it takes a change of their excess for a heading.
     """
     refusing_share: float = 0.1
-    """A pose from stage 2 is refused if a mode around it would have less."""
+    """Poses of several robots from stage 2 are refused if a mode around one of them would have less."""
 
 
 MAP_SEARCH = MapSearchTuning()
