@@ -83,7 +83,7 @@ Cloud::Cloud(const std::vector<Particle>& particles, const SearchRecord& record,
     if (cost > UINT8_MAX) continue;
     const auto heading = static_cast<std::int16_t>(std::lround(kPerRadian * std::atan2(p.s, p.c)));
     Stored& stored = stored_.emplace_back(Stored{p.x, p.y, heading, static_cast<std::uint8_t>(cost), {}});
-    for (int k = 0; k < kSensorErrors; ++k)
+    for (int k = 0; k < kErrors; ++k)
       stored.errors[k] =
           static_cast<std::int8_t>(std::lround(std::clamp(kPerSigma * p.errors[k], -127.0F, 127.0F)));
   }
@@ -97,7 +97,7 @@ std::vector<Particle> Cloud::particles() const {
     const float log_weight = -static_cast<float>(stored.cost) / kPerNat;
     Particle& p =
         out.emplace_back(Particle{stored.x, stored.y, std::cos(heading), std::sin(heading), log_weight, {}});
-    for (int k = 0; k < kSensorErrors; ++k) p.errors[k] = static_cast<float>(stored.errors[k]) / kPerSigma;
+    for (int k = 0; k < kErrors; ++k) p.errors[k] = static_cast<float>(stored.errors[k]) / kPerSigma;
   }
   return out;
 }

@@ -8,11 +8,14 @@
 
 namespace dgorl::map_search {
 
+// A particle has the errors of its sensors, and one that chooses the size of the obstacles' excess.
+constexpr int kExcessSize = kSensorErrors, kErrors = kSensorErrors + 1;
+
 struct Particle {
   float x, y;  // from the origin of its cloud [m]
   float c, s;  // the cosine and the sine of its heading
   float log_weight;
-  std::array<float, kSensorErrors> errors;  // in their standard deviations
+  std::array<float, kErrors> errors;  // in their standard deviations
 };
 
 // A group of particles with similar poses. The covariance has the axes of the world.
@@ -47,7 +50,7 @@ class Cloud {
     float x, y;
     std::int16_t heading;
     std::uint8_t cost;  // the log weight behind the best
-    std::array<std::int8_t, kSensorErrors> errors;
+    std::array<std::int8_t, kErrors> errors;
   };
 
   std::vector<Stored> stored_;

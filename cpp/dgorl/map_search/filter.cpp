@@ -40,7 +40,7 @@ float mostly_small(float normal) { return normal * normal * normal / std::sqrt(1
 void scatter_errors(std::vector<Particle>& particles, const MapSearchTuning& tuning, Random& random) {
   const auto count = static_cast<double>(particles.size());
   const double kept = std::sqrt(1.0 - square(tuning.error_jitter) - square(tuning.error_renewal));
-  for (int k = 0; k < kSensorErrors; ++k) {
+  for (int k = 0; k < kErrors; ++k) {
     double mean = 0.0;
     double squares = 0.0;
     for (const Particle& p : particles) {

@@ -5,7 +5,7 @@
 namespace dgorl::map_search {
 namespace {
 
-constexpr int kMostObstacles = 5;
+constexpr int kMostObstacles = 5, kSizes = ExcessClasses::kSizes;
 // The rays of a fan end this share of the blur apart, and each particle uses so many neighboring ones.
 constexpr double kRaySpacing = 0.7;
 constexpr int kRays = 3, kMostDirections = 4096;
@@ -96,6 +96,31 @@ int step_of(float sigmas) {
   return static_cast<int>(std::clamp(step + 0.5F, 0.0F, kSteps - 1.0F));
 }
 
+// Gives each particle one size of the excess, by the quantile of its error. A pose behind heavy walls
+// then pays for their prior once, and not with each range.
+class SizeChoice {
+ public:
+  explicit SizeChoice(const ExcessClasses::Values& probabilities) {
+    double below = 0.0;
+    for (int size = 0; size < kSizes - 1; ++size) {
+      below += probabilities[size] + probabilities[size + kSizes];
+      const double share = std::clamp(below, 1e-9, 1.0 - 1e-9);
+      limits_[size] = static_cast<float>(kLogisticScale * std::log(share / (1.0 - share)));
+    }
+  }
+
+  int of(const Particle& p) const {
+    int size = 0;
+    for (const float limit : limits_) size += p.errors[kExcessSize] > limit;
+    return size;
+  }
+
+ private:
+  static constexpr double kLogisticScale =
+      0.59;  // This logistic distribution is within 0.01 of the normal one.
+  std::array<float, kSizes - 1> limits_;
+};
+
 }  // namespace
 
 std::vector<float> predict_range(const MapSearchModel& model, const std::vector<Particle>& particles,
@@ -127,16 +152,18 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
     }
   }
 
-  const ExcessClasses::Values probabilities = excess.probabilities(statistics);
+  const SizeChoice sizes(excess.probabilities(statistics));
   ExcessClasses::Values of_classes = {};
-  std::vector<float> table(shares.size());
+  const double saturation = excess.saturation(statistics);
+  std::vector<std::array<float, kSizes>> table(shares.size());
   for (std::size_t cell = 0; cell < shares.size(); ++cell) {
     if (shares[cell] < 0.0) continue;
     const auto count = static_cast<int>(cell / kSteps);
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
     for (int k = 0; k < ExcessClasses::kCount; ++k) {
       const double density = range_density(statistics, k, error, range.sigma, count);
-      table[cell] += static_cast<float>(probabilities[k] * density / kRays);
+      const double share = k < kSizes ? 1.0 - saturation : saturation;
+      table[cell][k % kSizes] += static_cast<float>(share * density / kRays);
       of_classes[k] += shares[cell] * density;
     }
   }
@@ -144,8 +171,10 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
                range.share * model.tuning.independent_travel_m / statistics.excess_travel_m);
 
   std::vector<float> densities(particles.size());
-  for (std::size_t k = 0; k < particles.size(); ++k)
-    for (const std::uint16_t cell : cells[k]) densities[k] += table[cell];
+  for (std::size_t k = 0; k < particles.size(); ++k) {
+    const int size = sizes.of(particles[k]);
+    for (const std::uint16_t cell : cells[k]) densities[k] += table[cell][size];
+  }
   return densities;
 }
 
