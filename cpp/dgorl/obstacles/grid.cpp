@@ -33,6 +33,10 @@ std::pair<double, double> clip_to_box(const Vector2& start, const Vector2& line,
   return {enters, leaves};
 }
 
+Vector2 clamp_to_cells(const Vector2& at, int columns, int rows) {
+  return at.cwiseMax(0.0).cwiseMin(Vector2(columns - 0.5, rows - 0.5));
+}
+
 // One axis of a walk through all cells on a line (Amanatides and Woo, Eurographics 1987).
 struct AxisWalk {
   int cell, step;
@@ -83,9 +87,16 @@ void ObstacleGrid::measure_clearances() {
 double ObstacleGrid::clearance(const Vector2& position) const {
   const Vector2 at = to_cells(position);
   if (!at.allFinite()) return INFINITY;
-  const Vector2 inside = at.cwiseMax(0.0).cwiseMin(Vector2(columns_ - 0.5, rows_ - 0.5));
+  const double outside = (at - clamp_to_cells(at, columns_, rows_)).cwiseAbs().maxCoeff();
+  return std::max(clearance_inside(position), resolution_ * outside);
+}
+
+double ObstacleGrid::clearance_inside(const Vector2& position) const {
+  const Vector2 at = to_cells(position);
+  if (!at.allFinite()) return INFINITY;
+  const Vector2 inside = clamp_to_cells(at, columns_, rows_);
   const double steps = clearances_[index(static_cast<int>(inside.x()), static_cast<int>(inside.y()))];
-  return resolution_ * std::max(steps / kStraightStep, (at - inside).cwiseAbs().maxCoeff());
+  return resolution_ * (steps / kStraightStep);
 }
 
 void ObstacleGrid::remove_specks() {

@@ -23,6 +23,8 @@ class ObstacleGrid {
   // Returns the distance [m] from a world position to the nearest obstacle, within a cell's side and 6 %. A
   // large distance may be understated.
   double clearance(const Vector2& position) const;
+  // Returns that of the nearest cell. The outside is then no better a place than the edge of the map.
+  double clearance_inside(const Vector2& position) const;
 
   // The area [m^2] of the map, and the world position at some shares of its width and its height.
   double area() const { return square(resolution_) * rows_ * columns_; }

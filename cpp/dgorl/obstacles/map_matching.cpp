@@ -3,7 +3,6 @@
 #include <Eigen/Cholesky>
 #include <Eigen/LU>
 #include <algorithm>
-#include <array>
 
 namespace dgorl {
 namespace {
@@ -56,13 +55,20 @@ std::vector<PoseSample> draw_pose_samples() {
   return samples;
 }
 
-int count_contacts(const ObstacleGrid& map, const Pose& pose, const std::vector<Vector2>& points) {
+// A contact fades in and out at the ends of the path, so that its sum over all matches does not depend on
+// when it begins. A door that the map shows closed would otherwise push back each pose that reaches it.
+double weigh_contact(const ObstacleStatistics& statistics, double behind) {
+  return std::min(std::min(behind, statistics.matched_length_m - behind) / statistics.matching_travel_m, 1.0);
+}
+
+double count_contacts(const Site& site, const Pose& pose, const std::vector<Vector2>& points) {
   const double size = static_cast<double>(points.size());
-  int contacts = 0;
+  double contacts = 0.0;
   for (std::size_t k = 0; k < points.size() && contacts < kMostContacts;) {
-    const double free_points = map.clearance(pose.transform(points[k])) / kPathSpacing;
+    const double free_points = site.map->clearance_inside(pose.transform(points[k])) / kPathSpacing;
     const bool touches = free_points < 1.0;
-    contacts += touches;
+    if (touches)
+      contacts += weigh_contact(site.statistics, kPathSpacing * (size - static_cast<double>(k) - 0.5));
     k += touches ? kPointsPerContact : static_cast<int>(std::min(free_points, size));
   }
   return contacts;
@@ -73,7 +79,7 @@ class Leeway {
  public:
   Leeway(const ObstacleGrid& map, const Pose& pose, const std::vector<Vector2>& points) {
     for (const Vector2& point : points) {
-      room_ = std::min(room_, map.clearance(pose.transform(point)) - kPathSpacing);
+      room_ = std::min(room_, map.clearance_inside(pose.transform(point)) - kPathSpacing);
       reach_ = std::max(reach_, point.norm());
     }
   }
@@ -108,16 +114,18 @@ PathMatch match_path(const Site& site, const std::vector<Vector2>& points, const
                      const Matrix3& root, double map_failure) {
   static const std::vector<PoseSample> samples = draw_pose_samples();
   const Leeway leeway(*site.map, Pose(mean.data()), points);
-  std::array<double, kMostContacts + 1> fits = {};
-  for (int k = 0; k < kMostContacts; ++k) fits[k] = std::exp(-site.statistics.contact_cost * k);
+  const auto fit = [&](double contacts) {
+    if (contacts == 0.0) return 1.0;
+    return contacts < kMostContacts ? std::exp(-site.statistics.contact_cost * contacts) : 0.0;
+  };
   double total = 0.0;
   Vector3 sum = Vector3::Zero();
   Matrix3 squares = Matrix3::Zero();
   for (const auto& [error, prior] : samples) {
     const Vector3 shift = root * error;
     const Vector3 pose = mean + shift;
-    const int contacts = leeway.allows(shift) ? 0 : count_contacts(*site.map, Pose(pose.data()), points);
-    const double weight = prior * (map_failure + (1.0 - map_failure) * fits[contacts]);
+    const double contacts = leeway.allows(shift) ? 0.0 : count_contacts(site, Pose(pose.data()), points);
+    const double weight = prior * (map_failure + (1.0 - map_failure) * fit(contacts));
     total += weight;
     sum += weight * error;
     squares += weight * error * error.transpose();

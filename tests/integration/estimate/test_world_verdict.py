@@ -189,16 +189,17 @@ def test_a_robot_outside_the_map_is_reported_and_drives_on():
 
 
 def test_a_large_correction_by_the_map_is_a_jump_and_is_traced():
+    """A match after each meter splits this correction into steps of up to 0.6 m, so the limit lies below those."""
     log = straight_drive()
     corridor = map_of((0, 0, 20, 4.6), (0, 5.4, 20, 10), origin=ORIGIN)
     vague = Fix("r1", 0.0, 0.0, 1.2, 0.0, 1.0, 0.02, by_operator=True)
-    settings = {"site_map": corridor, "period": 1.0, "status": {"accuracy": 0.4}}
+    settings = {"site_map": corridor, "period": 1.0, "status": {"accuracy": 0.2}}
     with collect_trace(trace := Trace()):
         verdicts = [tick.estimates["r1"].world_verdict for tick in localize(adding(log, [vague]), settings)]
     first, *_, last = (each for each in verdicts if each and each.pose)
     assert first.pose.pose[1] > 1.0 > 0.4 > abs(last.pose.pose[1])
     assert last.jumps > first.jumps
-    assert max(row.innovation for row in trace.innovations if row.kind == "map_match") > 0.8
+    assert max(row.innovation for row in trace.innovations if row.kind == "map_match") > 0.4
 
 
 def test_the_trace_has_the_fixes():

@@ -56,6 +56,8 @@ def test_a_solid_map_does_not_move_a_pose_but_withdraws_it():
     assert drive(solid, sigmas=(0.1, 0.01)) is None
 
 
-def test_a_robot_passes_a_door_that_was_closed_when_the_map_was_made():
-    pose, _ = drive(map_of((8, 0, 8.1, 10)), sigmas=(0.1, 0.01))
+@pytest.mark.parametrize("x", [6.0, 6.6, 7.3, 8.0])
+def test_a_robot_passes_a_door_that_was_closed_when_the_map_was_made(x):
+    """That must not depend on where the door lies between two matches."""
+    pose, _ = drive(map_of((x, 0, x + 0.1, 10)), sigmas=(0.1, 0.01))
     assert pose[:2] == pytest.approx([13.5, 5.0], abs=0.25)

@@ -379,12 +379,15 @@ class ObstacleStatistics:
     """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
     longest_searched_run: float = 10.0  # chosen
     """That limit in a graph without world poses. The search needs the changes of a range, which the excess keeps."""
-    matched_length_m: float = 4.0  # chosen
+    matched_length_m: float = 5.0  # chosen
     """The odometry gives the shape of this much of a path to about ``blur_m``."""
     matching_travel_m: float = 1.0  # chosen
-    """That path is matched with the map whenever its robot has driven this far."""
-    contact_cost: float = 3.0  # chosen
-    """The cost in nats of a path that crosses a wall, or a meter of an obstacle. A mapped door may have opened."""
+    """That path is matched with the map whenever its robot has driven this far. Its contacts fade over that length."""
+    contact_cost: float = 1.5  # chosen
+    """The cost in nats of a wall, or a meter of an obstacle, in each of the four matches of a path that crosses it.
+
+    A mapped door may have opened. Twice this cost would hold a pose back by a meter there.
+    """
     map_failure_share: float = 1e-4  # chosen
     map_failure_samples: float = 5.0  # chosen
     """The least share of paths for which the map does not hold at all, and how many matches that guess is worth."""
