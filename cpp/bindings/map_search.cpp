@@ -28,7 +28,8 @@ class MapSearch {
 #undef DGORL_READ
   }
 
-  std::pair<std::optional<Cloud>, ExcessClasses> run(int member, const Cloud* earlier, std::int64_t first,
+  std::pair<std::optional<Cloud>, ExcessClasses> run(int member, const Cloud* earlier, double first_misfit,
+                                                     std::int64_t first,
                                                      const std::vector<std::pair<double, bool>>& ends,
                                                      const ErrorSigmas& with_wheels,
                                                      const ErrorSigmas& with_gyro, double start_bias_sigma,
@@ -43,7 +44,8 @@ class MapSearch {
     model.with_gyro = with_gyro;
     model.start_bias_sigma = start_bias_sigma;
     const map_search::Drive drive = read_drive(model, window_, member, first, peers);
-    std::optional<Cloud> cloud = without_gil([&] { return search_map(model, earlier, drive, excess, seed); });
+    std::optional<Cloud> cloud =
+        without_gil([&] { return search_map(model, earlier, first_misfit, drive, excess, seed); });
     return {std::move(cloud), excess};
   }
 
@@ -84,8 +86,8 @@ void bind_map_search(nb::module_& m) {
   nb::class_<MapSearch>(m, "MapSearch")
       .def(nb::init<nb::handle, const Builder&, double, double>(), "tuning"_a, "component"_a, "low"_a,
            "now"_a)
-      .def("run", &MapSearch::run, "member"_a, "earlier"_a.none(), "first"_a, "peers"_a, "with_wheels"_a,
-           "with_gyro"_a, "start_bias_sigma"_a, "excess"_a, "seed"_a);
+      .def("run", &MapSearch::run, "member"_a, "earlier"_a.none(), "first_misfit"_a, "first"_a, "peers"_a,
+           "with_wheels"_a, "with_gyro"_a, "start_bias_sigma"_a, "excess"_a, "seed"_a);
 }
 
 }  // namespace dgorl::bindings

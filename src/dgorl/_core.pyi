@@ -673,6 +673,7 @@ class MapSearch:
         self,
         member: int,
         earlier: Cloud | None,
+        first_misfit: float,
         first: int,
         peers: Sequence[tuple[float, bool]],
         with_wheels: Sequence[float],

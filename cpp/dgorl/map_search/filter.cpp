@@ -175,8 +175,7 @@ class Filter {
 
   float wall_cost(const Vector2& from, const Vector2& to) const {
     const double solid = model_.site.map->solid_length(from, to);
-    return static_cast<float>(model_.site.statistics.contact_cost *
-                              std::min(solid / tuning_.wall_thickness_m, 1.0));
+    return static_cast<float>(tuning_.wall_cost * std::min(solid / tuning_.wall_thickness_m, 1.0));
   }
 
   void weigh(const LocatedRange& range) {
@@ -261,13 +260,13 @@ class Filter {
 
 }  // namespace
 
-std::optional<Cloud> search_map(const MapSearchModel& model, const Cloud* earlier, const Drive& drive,
-                                ExcessClasses& excess, std::uint64_t seed) {
+std::optional<Cloud> search_map(const MapSearchModel& model, const Cloud* earlier, double first_misfit,
+                                const Drive& drive, ExcessClasses& excess, std::uint64_t seed) {
   if (drive.is_cut) earlier = nullptr;
   if (!earlier && !drive.start && drive.length() < model.tuning.blind_travel_m) return {};
   Random random(seed);
   const SearchRecord record =
-      earlier ? earlier->record() : SearchRecord{model.site.map->position_at(0.5, 0.5)};
+      earlier ? earlier->record() : SearchRecord{model.site.map->position_at(0.5, 0.5), 0.0, first_misfit};
   std::vector<Particle> particles =
       earlier ? earlier->particles() : draw_particles(model, drive.start, record.origin, random);
   if (particles.empty()) return {};

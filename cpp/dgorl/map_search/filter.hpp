@@ -7,9 +7,10 @@
 
 namespace dgorl::map_search {
 
-// Returns the cloud after a drive. Without an `earlier` one, the particles begin wherever the robot may be.
-// Returns nothing while that area is too large for them. The ranges also weigh the classes of the `excess`.
-std::optional<Cloud> search_map(const MapSearchModel& model, const Cloud* earlier, const Drive& drive,
-                                ExcessClasses& excess, std::uint64_t seed);
+// Returns the cloud after a drive. Without an `earlier` one, the particles begin wherever the robot may be,
+// with the `first_misfit` [nats]. Returns nothing while that area is too large for them. The ranges also
+// weigh the classes of the `excess`.
+std::optional<Cloud> search_map(const MapSearchModel& model, const Cloud* earlier, double first_misfit,
+                                const Drive& drive, ExcessClasses& excess, std::uint64_t seed);
 
 }  // namespace dgorl::map_search

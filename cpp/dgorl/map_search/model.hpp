@@ -12,7 +12,7 @@ namespace dgorl::map_search {
 #define DGORL_MAP_SEARCH_TUNING(X) \
   X(first_density) X(least_density) X(most_first_particles) X(most_particles) X(least_particles) \
   X(particles_per_bin) X(bin_m) X(bin_rad) X(blind_travel_m) X(step_m) X(step_rad) X(turning_noise) \
-  X(lost_sigma_m) X(wall_thickness_m) X(independent_travel_m) X(least_share) X(peer_variance_factor) \
+  X(lost_sigma_m) X(wall_thickness_m) X(wall_cost) X(independent_travel_m) X(least_share) X(peer_variance_factor) \
   X(drift_share) X(orienting_travel_m) X(jitter_share) X(jitter_m) X(jitter_rad) X(error_jitter) \
   X(error_renewal) X(chance_sigmas) X(chance_cost_per_m) X(mode_m) X(mode_rad)
 // clang-format on

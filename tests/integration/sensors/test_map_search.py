@@ -1,5 +1,6 @@
 """A robot without a pose drives along corridors. The fix of r1, which stands in a dock, gives the world frame."""
 
+from dataclasses import replace
 from itertools import pairwise
 from math import atan2, dist, pi, remainder, tau
 from pathlib import Path
@@ -59,6 +60,10 @@ def drive(route, site_map, excess_m=None):
     return Log(Path("corridors"), ("r1", "r2"), in_order(measurements), truth, {}, settings, {})
 
 
+def is_r2_after(measurement, stamp):
+    return isinstance(measurement, Odometry) and measurement.robot == "r2" and measurement.start >= stamp
+
+
 def estimates_of(log, **settings):
     return [update.estimates["r2"] for update in dgorl.localize(log, settings, initial="unknown", egos=["r2"])]
 
@@ -96,6 +101,34 @@ def test_a_path_that_fits_nowhere_gives_no_pose():
     assert all(each.team_pose is None for each in estimates_of(drive(loop, corridors(ROUTE))))
 
 
+def test_a_robot_whose_wrong_pose_the_walls_have_withdrawn_is_found_again():
+    log = drive((*ROUTE, *ROUTE[-2::-1]), corridors(ROUTE))
+    wrong = Fix("r2", STEP_S, 22.0, 5.0, 0.0, 0.05, 0.01, by_operator=True)
+    estimates = estimates_of(replace(log, measurements=in_order([*log.measurements, wrong])))
+    assert estimates[5].team_pose.pose[0] > 20.0
+    assert estimates[-1].team_pose.pose[:2] == pytest.approx(ROUTE[0], abs=0.5)
+
+
+def test_a_robot_that_was_carried_is_found_again():
+    log = drive((*ROUTE, *ROUTE[-2::-1]), corridors(ROUTE))
+    dock = Fix("r2", STEP_S, 22.0, 5.0, 0.0, 0.05, 0.01, by_operator=True)
+    # After the report of a kidnapping, the odometry has a new epoch.
+    carried = (replace(each, epoch=1) if is_r2_after(each, 2.0) else each for each in log.measurements)
+    estimates = estimates_of(replace(log, measurements=in_order([*carried, dock])))
+    assert estimates[5].team_pose is None
+    assert estimates[-1].team_pose.pose[:2] == pytest.approx(ROUTE[0], abs=0.5)
+
+
+def test_nobody_is_found_on_a_map_whose_walls_the_robot_with_fixes_crosses():
+    """Then the map is wrong, and a path that fits it does so by chance."""
+    log = drive(ROUTE, corridors(ROUTE))
+    astray = [each for each in log.measurements if each.robot == "r2"]
+    for end in STEP_S * np.arange(1, len(log.truth["r2"])):
+        astray.append(Odometry("r1", end - STEP_S, end, 0.5, 0.0))
+        astray.append(Fix("r1", end, 2.0 + 0.5 * end, 6.5, 0.0, sigma=0.03, heading_sigma=0.02))
+    assert all(each.team_pose is None for each in estimates_of(replace(log, measurements=in_order(astray))))
+
+
 def test_the_update_period_does_not_change_the_pose():
     log = drive(ROUTE, corridors(ROUTE))
     rare, frequent = ({each.stamp: each for each in estimates_of(log, period=period)} for period in (5.0, 1.0))
@@ -117,22 +150,30 @@ def record_searches(log):
     return found
 
 
-def judge(searches, now, pose):
-    """Return the reasons for which the particles refuse a world pose of the only searched robot."""
+def judge(searches, now, *poses):
+    """Return the reasons for which the particles refuse the world poses of robots that are all searched like r2."""
     ((key, search),) = searches[now].items()
-    component = Component({key: PoseSequence(search.keyframe, np.array([pose])), WORLD_KEY: WORLD_POSES})
+    keys = [key._replace(robot=f"r{k + 2}") for k in range(len(poses))]
+    paths = {key: PoseSequence(search.keyframe, np.array([pose])) for key, pose in zip(keys, poses, strict=True)}
     with collect_events(now) as events:
-        passes = passes_map(searches[now], component, now)
+        passes = passes_map(dict.fromkeys(keys, search), Component({**paths, WORLD_KEY: WORLD_POSES}), now)
     assert passes == (not events)
     return [each.result for each in events]
 
 
-def test_the_particles_allow_only_a_pose_among_their_candidates():
+def test_the_particles_allow_only_poses_among_their_candidates():
     searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN)))
     now = max(searches)
-    assert judge(searches, now, (15.0, 5.0, -pi / 2)) == []
-    assert judge(searches, now, (15.0, 5.0, pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
-    assert judge(searches, now, (8.0, 2.0, -pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
+    twin = (35.0, 5.0, -pi / 2)
+    assert judge(searches, now, (15.0, 5.0, -pi / 2), twin) == []
+    assert judge(searches, now, (15.0, 5.0, pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
+    assert judge(searches, now, (8.0, 2.0, -pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
+
+
+def test_a_single_robot_is_not_merged_at_one_of_two_candidates():
+    """Only ranges between newcomers could tell stage 2 more than the particles know."""
+    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN)))
+    assert judge(searches, max(searches), (15.0, 5.0, -pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
 
 
 def test_even_the_true_pose_waits_while_the_path_is_short():

@@ -39,6 +39,7 @@ class MapSearch(NamedTuple):
     """The search for one robot, which uses no data before ``since`` seconds. Its ``cloud`` is that of a keyframe."""
 
     since: float
+    first_misfit: float = 0.0
     keyframe: int = 0
     cloud: _core.Cloud | None = None
     peers: frozenset[SegmentKey] = frozenset()
@@ -73,17 +74,18 @@ def continue_searches(
     classes = world.excess_classes
     for key, search in searches.items():
         if search.cloud is None or search.keyframe < paths[key].first:
-            search = MapSearch(search.since, paths[key].first)
+            search = MapSearch(search.since, search.first_misfit, paths[key].first)
         ends = [(peers.get(each, inf), each not in search.peers) for each in component.segments]
         sigmas = _find_error_sigmas(step, key.robot)
         seed = _make_seed(*step.seed, key.robot, len(peers))
         member = component.segments.index(key)
-        cloud, weighed = core.run(member, search.cloud, search.keyframe, ends, *sigmas, classes, seed)
-        searches[key] = MapSearch(search.since, paths[key].last, cloud, search.peers.union(peers))
+        start = search.cloud, search.first_misfit, search.keyframe
+        cloud, weighed = core.run(member, *start, ends, *sigmas, classes, seed)
+        searches[key] = search._replace(keyframe=paths[key].last, cloud=cloud, peers=search.peers.union(peers))
         if searches[key].is_fitting:
             classes = weighed
         elif cloud is not None and cloud.misfit > MAP_SEARCH.lost_nats:
-            searches[key] = MapSearch(step.now)
+            searches[key] = MapSearch(step.now, MAP_SEARCH.inherited_nats)
     return searches, classes
 
 

@@ -33,7 +33,8 @@ class MapSearchTuning:
     lost_sigma_m: float = 0.5
     """After a motion with this σ, as that of a carried robot, the search begins again."""
     wall_thickness_m: float = 0.1
-    """A step that has this length inside obstacles costs a whole contact."""
+    wall_cost: float = 3.0
+    """A step that has this length inside obstacles costs so many nats. A mapped door may have opened."""
 
     independent_travel_m: float = 1.5
     """A link counts as one independent range while both of its ends together travel this far."""
@@ -64,6 +65,8 @@ class MapSearchTuning:
     """A cloud that has done so much worse than chance has lost the true pose, and begins again."""
     fitting_nats: float = 3.0
     """Only a cloud with less misfit gives or refuses a pose."""
+    inherited_nats: float = 7.5
+    """A search that follows a lost one begins with this misfit, because the robot may not be on the map at all."""
 
     mode_m: float = 2.0
     mode_rad: float = 0.7
