@@ -1,6 +1,7 @@
 """Robots circle in rooms whose walls lengthen each range by a known amount."""
 
 from cmath import rect
+from dataclasses import replace
 from functools import cache
 from itertools import combinations
 from math import pi
@@ -11,6 +12,7 @@ import pytest
 
 import dgorl
 from dgorl import Log, Odometry, Range
+from dgorl.estimator.events import EventKind
 from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
 from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import collect
@@ -19,7 +21,8 @@ from dgorl.logs.log import in_order
 from dgorl.measurements import Start
 from tests.support.site_maps import map_of
 
-MAP = map_of((6.9, 0, 7.1, 10), (13.9, 0, 14.1, 10))
+WALLS = (6.9, 0, 7.1, 10), (13.9, 0, 14.1, 10)
+MAP = map_of(*WALLS)
 ANCHORS = {"a1": 1 + 1j, "a2": 1 + 9j, "a3": 10 + 1j, "a4": 19 + 9j, "a5": 19 + 1j}
 RADIUS = 1.5
 
@@ -51,6 +54,11 @@ def replay(log, method=dgorl.localize, **settings):
     return collect(method(log, settings, initial="known", egos=["r1"]), log.truth)
 
 
+def last_team_pose(log, **settings):
+    *_, last = dgorl.localize(log, settings, initial="known", egos=["r1"])
+    return last.estimates["r1"].team_pose
+
+
 def learned_excess(records):
     return next((each.value for each in records.calibrations[-1].parameters if each.name == "obstacle_excess"), None)
 
@@ -76,6 +84,49 @@ def test_masonry_is_learned_as_an_excess_and_not_as_an_offset():
     records = replay(rooms(1, 0.9, 80, has_anchors=True))
     assert learned_excess(records) == pytest.approx(0.9, abs=0.15)
     assert max(abs(each.value) for each in records.calibrations[-1].parameters if each.name == "range_bias") < 0.15
+
+
+@cache
+def with_reflection(anchor):
+    """Return the log of r1 in the first room. From 30 s on, its range to an anchor grows until it is 12 m too long."""
+    log = rooms(1, 0.9, 80, has_anchors=True)
+
+    def lengthen(each):
+        is_reflected = isinstance(each, Range) and each.peer == anchor
+        return replace(each, range=each.range + np.clip(0.6 * (each.stamp - 30.0), 0.0, 12.0)) if is_reflected else each
+
+    return replace(log, measurements=tuple(map(lengthen, log.measurements)))
+
+
+def find_blamed(log):
+    return {name for each in replay(log).events if each.kind is EventKind.REMOVAL for name in each.robots}
+
+
+def test_a_reflection_behind_mapped_walls_blames_nobody():
+    assert find_blamed(with_reflection("a4")) == set()
+
+
+def test_the_same_error_on_a_clear_link_blames_its_anchor():
+    assert find_blamed(with_reflection("a2")) == {"a2"}
+
+
+def test_a_wall_that_a_link_only_grazes_is_expected_to_add_little():
+    """Two anchors hang in front of walls, so some of their rays begin behind these. Their links are clear."""
+    log = rooms(1, 0.9, 80, has_anchors=True)
+    with_walls = map_of(*WALLS, (0.0, 0.8, 2.0, 0.85), (0.0, 9.15, 2.0, 9.2))
+    usual, grazed = (last_team_pose(log, site_map=each).pose for each in (MAP, with_walls))
+    assert grazed[:2] == pytest.approx(usual[:2], abs=0.02)
+
+
+def test_a_team_pose_among_anchors_does_not_depend_on_the_origin_of_the_map():
+    """Seen from a distant origin, the error of the heading would pass for one of the position."""
+    log = rooms(1, 0.3, 40, has_anchors=True)
+    start = log.starts["r1"]
+    far = replace(log, starts={"r1": replace(start, pose=(start.pose[0] + 500.0, *start.pose[1:]))})
+    anchors = {name: [at.real + 500.0, at.imag] for name, at in ANCHORS.items()}
+    found = last_team_pose(far, site_map=map_of(*WALLS, origin=(500.0, 0.0, 0.0)), beacons=anchors)
+    assert found.pose == pytest.approx(last_team_pose(log).pose + (500.0, 0.0, 0.0), abs=0.02)
+    assert found.covariance == pytest.approx(last_team_pose(log).covariance, abs=2e-3)
 
 
 def test_only_a_site_with_a_map_has_the_parameter():
