@@ -125,7 +125,7 @@ def test_a_team_pose_among_anchors_does_not_depend_on_the_origin_of_the_map():
     far = replace(log, starts={"r1": replace(start, pose=(start.pose[0] + 500.0, *start.pose[1:]))})
     anchors = {name: [at.real + 500.0, at.imag] for name, at in ANCHORS.items()}
     found = last_team_pose(far, site_map=map_of(*WALLS, origin=(500.0, 0.0, 0.0)), beacons=anchors)
-    assert found.pose == pytest.approx(last_team_pose(log).pose + (500.0, 0.0, 0.0), abs=0.02)
+    assert found.pose == pytest.approx(np.add(last_team_pose(log).pose, (500.0, 0.0, 0.0)), abs=0.02)
     assert found.covariance == pytest.approx(last_team_pose(log).covariance, abs=2e-3)
 
 
