@@ -6,7 +6,7 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import inf
 
-from dgorl.estimator.admission.admit import Origin, Proposal, admit
+from dgorl.estimator.admission.admit import Origin, Proposal, Refusal, admit, refuse
 from dgorl.estimator.calibrating import calibrate
 from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.evidence.searched import report_fit
@@ -21,6 +21,7 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world_frame import select_in_world
 
@@ -41,6 +42,9 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
         coarse = find_coarse_poses(checkpoint, view)
         found = _expand_trusted_first(checkpoint, unblocked, components, coarse, held)
         for component in _select_merged(found, components):
+            if lost := _find_lost(component, tracks, step.now):
+                refuse(Origin.SEARCH, lost, step.now, Refusal.UNDETERMINED)
+                continue
             if not passes_map(checkpoint.map_searches, component, step.now):
                 continue
             started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
@@ -127,6 +131,16 @@ def _select_merged(found: Expanded, before: Sequence[Component]) -> list[Compone
     # A merge loses the segments that have ended before the sliding window, which may leave nothing to track.
     several = (each for each in found.components if len(each.sequences) > 1)
     return [each for each in several if all(each is not old for old in before)]
+
+
+def _find_lost(component: Component, tracks: Sequence[Track], now: float) -> list[SegmentKey]:
+    """Return the present members that a merged component lacks, of the tracks that it would replace.
+
+    Its hypotheses may be older than a member that has only just got its pose, as from an operator.
+    """
+    replaced = (track for track in tracks if not component.sequences.keys().isdisjoint(track.members))
+    paths = (each for track in replaced for each in track.paths.items())
+    return [key for key, path in paths if key not in component.sequences and path.last >= now * KEYFRAMES_PER_SECOND]
 
 
 def _slide_new_windows(tracks: Sequence[Track], old: Sequence[Track], step: Step) -> tuple[Track, ...]:

@@ -27,3 +27,8 @@ def test_a_random_sequence_has_no_hazard(tmp_path, seed):
 def test_a_robot_stops_and_is_rescued(tmp_path, kind, robot):
     script = Script(seed=2, robots=2, anchors=0, events=(Event(25.0, kind, robot),))
     assert assert_is_safe(script, tmp_path).rescues
+
+
+def test_a_rescue_outlasts_a_merge_of_the_path_before_it(tmp_path):
+    """The search finds the carried robot's old segment in the second in which the operator sets its new pose."""
+    assert assert_is_safe(draw_script(1064), tmp_path).rescues
