@@ -162,7 +162,8 @@ def read_section(page: Path, name: str) -> str:
 
 def _version() -> str:
     """Name the measured version. Between releases, the package still has the number of the last one."""
-    is_released = "## Unreleased" not in CHANGELOG.read_text(encoding="utf-8")
+    newest = CHANGELOG.read_text(encoding="utf-8").partition("\n## ")[2].split()[0]
+    is_released = newest == dgorl.__version__
     return f"DGORL {dgorl.__version__}" if is_released else f"A development version after DGORL {dgorl.__version__}"
 
 
