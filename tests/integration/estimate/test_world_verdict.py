@@ -88,6 +88,15 @@ def test_a_localizer_that_follows_a_wrong_pose_does_not_confirm_it():
     assert all(each.status is not WorldStatus.USABLE and Witness.OPERATOR in each.objections for each in verdicts)
 
 
+def test_a_disputed_pose_does_not_take_effect_when_the_witnesses_fail():
+    log = errand_log([[circles(k, 15), rest(10), rest(15)] for k in range(3)])
+    fixes = fixes_of(log, "r1"), fixes_of(log, "r2", until=20.0), fixes_of(log, "r2", 20.0, frame=(4.0, 0.0, 0.0))
+    estimates, _ = follow(adding(log, *fixes, click(log, "r3", 17.0, WRONG)), period=1.0)
+    verdict = estimates[35.0]["r3"].world_verdict
+    assert Witness.OPERATOR in verdict.objections
+    assert verdict.pose.pose[:2] == pytest.approx(log.truth["r3"][-1, 1:3], abs=0.2)
+
+
 def test_the_right_pose_ends_a_dispute():
     log = with_two_sources()
     estimates, _ = follow(adding(log, click(log, "r3", 17.0, WRONG), click(log, "r3", 21.0)), period=1.0)

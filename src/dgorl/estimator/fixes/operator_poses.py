@@ -116,9 +116,11 @@ def settle_dispute(
     witnesses = _Witnesses(False, False, False)
     if world is not None and key in world.paths:
         witnesses = _Witnesses.of(step, world, key, walls, pose.fix)
-    is_opposed = world is not None and witnesses.are_healthy and key not in world.suspects
+    # A witness that fails only later says nothing for the pose that it has contradicted.
+    has_estimate = world is not None and key in world.paths and key not in world.suspects
+    is_opposed = has_estimate and witnesses.are_healthy
     admission = Admission.DISPUTED
-    if not is_opposed and pose.travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
+    if not has_estimate and pose.travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
         admission = Admission.REPLACES
     elif pose.travel_m > FIXES.settling_travel_m and (witnesses.support_estimate or not is_opposed):
         admission = Admission.DISMISSED
