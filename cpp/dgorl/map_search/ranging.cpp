@@ -14,6 +14,8 @@ constexpr int kRays = 3, kMostDirections = 4096;
 constexpr double kShortestError = 5.0, kFirstStep = 0.25;
 constexpr int kEvenSteps = 48, kSteps = 128;
 constexpr double kCurve = 0.15;
+// A size whose particles have less than this weight is judged at the poses of all particles.
+constexpr double kLeastWeight = 0.002;
 
 // Rays in all directions from the located end of a range. Each is cast when the first particle needs it,
 // because that costs far less than one ray for each particle.
@@ -121,6 +123,21 @@ class SizeChoice {
   std::array<float, kSizes - 1> limits_;
 };
 
+// The weight of the particles of each size. A class is judged at the poses of its own particles, because the
+// others have moved to where their size fits, and would confirm whichever size leads.
+struct SizeWeights {
+  std::array<double, kSizes> own = {};
+  double all = 0.0;
+  bool is_used = false;
+
+  void add(int size, double weight) {
+    own[size] += weight;
+    all += weight;
+    is_used = true;
+  }
+  double of_class(int number) const { return own[number % kSizes] + kLeastWeight * all; }
+};
+
 }  // namespace
 
 std::vector<float> predict_range(const MapSearchModel& model, const std::vector<Particle>& particles,
@@ -136,7 +153,9 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
 
   // The particles fall into few cells of a table, so the densities are computed only for those.
   std::vector<std::array<std::uint16_t, kRays>> cells(particles.size());
-  std::vector<double> shares((kMostObstacles + 1) * kSteps, -1.0);
+  const SizeChoice sizes(excess.probabilities(statistics));
+  std::vector<SizeWeights> in_cells((kMostObstacles + 1) * kSteps);
+  SizeWeights in_all;
   for (std::size_t k = 0; k < particles.size(); ++k) {
     const Particle& p = particles[k];
     const float x = p.x + p.c * arm.x() - p.s * arm.y() - other.x();
@@ -145,26 +164,26 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
         std::sqrt(x * x + y * y + square_height) + offset_sigma * with_heavy_tails(p.errors[kRangeOffset]);
     const int step = step_of(static_cast<float>((range.value - expected) / range.sigma));
     const std::array<int, kRays> counts = step == 0 ? std::array<int, kRays>{} : fan.count_to(x, y);
+    const int size = sizes.of(p);
+    in_all.add(size, weights[k]);
     for (int ray = 0; ray < kRays; ++ray) {
       cells[k][ray] = static_cast<std::uint16_t>(counts[ray] * kSteps + step);
-      double& share = shares[cells[k][ray]];
-      share = std::max(share, 0.0) + weights[k] / kRays;
+      in_cells[cells[k][ray]].add(size, weights[k] / kRays);
     }
   }
 
-  const SizeChoice sizes(excess.probabilities(statistics));
   ExcessClasses::Values of_classes = {};
   const double saturation = excess.saturation(statistics);
-  std::vector<std::array<float, kSizes>> table(shares.size());
-  for (std::size_t cell = 0; cell < shares.size(); ++cell) {
-    if (shares[cell] < 0.0) continue;
+  std::vector<std::array<float, kSizes>> table(in_cells.size());
+  for (std::size_t cell = 0; cell < in_cells.size(); ++cell) {
+    if (!in_cells[cell].is_used) continue;
     const auto count = static_cast<int>(cell / kSteps);
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
     for (int k = 0; k < ExcessClasses::kCount; ++k) {
       const double density = range_density(statistics, k, error, range.sigma, count);
       const double share = k < kSizes ? 1.0 - saturation : saturation;
       table[cell][k % kSizes] += static_cast<float>(share * density / kRays);
-      of_classes[k] += shares[cell] * density;
+      of_classes[k] += density * in_cells[cell].of_class(k) / in_all.of_class(k);
     }
   }
   excess.weigh(statistics, of_classes,
