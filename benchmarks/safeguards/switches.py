@@ -86,10 +86,6 @@ SWITCHES: Mapping[str, Switch] = {
     "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),
     "particles": Switch("The search on the map", {"pipeline:locate_on_map": _argument(0)}, MAPPED),
     "judging": _bypass("The particles' refusal of a merge", "search:passes_map", _always(True), MAPPED),
-    "aisle": _veto("The veto of an unknown aisle", "_select_matchable", _argument(3), MAPPED),
-    "narrowing": Switch(
-        "The narrower handover onto a map", {"admission.tuning:ADMISSION.mapped_variance_factor": 9.0}, MAPPED
-    ),
     "mismatch": Switch(
         "The widening for a mismatch",
         {"tracking.tuning:TRACKING.widening_sigmas": 1e3},

@@ -99,9 +99,7 @@ def _spread_by_noise(step: Step, component: Component, window: Window, rows: Ind
             window = whole
             of_excess[sorted(blocked), :2] = _core.EXCESS_SIGMA_M**2
     of_graph = native.covariance(window.problem, window.problem.initial, rows)
-    has_map = step.view.given.site_map is not None
-    factor = ADMISSION.mapped_variance_factor if has_map else ADMISSION.replay_variance_factor
-    return np.asarray(factor * of_graph + np.diag(of_excess.ravel()))
+    return np.asarray(ADMISSION.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
 
 
 def _find_measured(window: Window) -> set[int]:

@@ -11,11 +11,6 @@ class AdmissionTuning:
 
     replay_variance_factor: float = 9.0
     """The factor on the covariance of a search, which ignores slow errors, and whose data the replay uses again."""
-    mapped_variance_factor: float = 3.0
-    """That factor with a site map, whose graphs include the slow errors of obstacles. It is chosen.
-
-    A wider start would make the replay choose among more aisles than it has hypotheses.
-    """
     calibration_sigmas: tuple[float, float, float] = (0.1, 0.1, 0.07)
     """The σ in meters and radians that is added to a pose which was estimated with another calibration."""
 

@@ -60,8 +60,6 @@ from dgorl.estimator.graph.marginalization import marginalize, split_poses
 from dgorl.estimator.graph.propagation import ConsiderCovariance
 from dgorl.estimator.graph.stretches import without_blocked
 from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.optimization.problem import Indices
-from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
@@ -254,10 +252,7 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
     shares = {pair: agreement(optima, probability, *view) for pair, view in views.items() if len(probability) > 1}
     agreed = [pair for pair in unflipped if shares.get(pair, 1.0) >= SEARCH.acceptance_probability]
     world = None if graph.window.world is None else int(graph.body[graph.window.world])
-    matchable = agreed
-    if world is not None and step.view.given.site_map is not None:
-        matchable = _select_matchable(optima, body, world, agreed)
-    rigid = select_rigid_pairs(optima, body, world, matchable)
+    rigid = select_rigid_pairs(optima, body, world, agreed)
 
     def find_lost(before: Sequence[tuple[int, int]], after: Sequence[tuple[int, int]]) -> list[SegmentKey]:
         return [keys[k] for pair in set(before).difference(after) for k in pair]
@@ -266,22 +261,8 @@ def _find_agreed_pairs(step: Step, graph: HypothesisGraph, optima: Optima) -> li
     least_share = min(shares.values(), default=1.0)
     report_veto(Veto.BEACON_MAY_FLIP, find_lost(pairs, unflipped), hypotheses=len(probability))
     report_veto(Veto.AMBIGUOUS, find_lost(unflipped, agreed), probability=least_share, hypotheses=len(probability))
-    report_veto(Veto.UNKNOWN_AISLE, find_lost(agreed, matchable), sigma_m=sigmas[:2].max())
-    report_veto(Veto.MAY_ROTATE, find_lost(matchable, rigid), sigma_m=sigmas[:2].max(), sigma_rad=sigmas[2])
+    report_veto(Veto.MAY_ROTATE, find_lost(agreed, rigid), sigma_m=sigmas[:2].max(), sigma_rad=sigmas[2])
     return [(keys[a], keys[b]) for a, b in rigid]
-
-
-def _select_matchable(
-    optima: Optima, body: Indices, world: int, pairs: Sequence[tuple[int, int]]
-) -> list[tuple[int, int]]:
-    """Return the pairs without those that would put a component on the site map before its aisle is known.
-
-    The tracker has too few hypotheses to try every aisle, and the walls of a wrong one would confirm it.
-    """
-    variances = optima.covariance[0].diagonal().reshape(-1, 3)[:, :2].sum(axis=1)
-    limit = variances[body == world].min(initial=np.inf) + STATISTICS.obstacles.largest_sigma_m**2
-    vague = {each for each in body.tolist() if variances[body == each].min() > limit}
-    return [(a, b) for a, b in pairs if (body[a] in vague) == (body[b] in vague)]
 
 
 def _make_beacon_flip_test(

@@ -15,7 +15,7 @@ class Veto(Enum):
     UNKNOWN_PATH_LOSS = auto()
     BEACON_MAY_FLIP = auto()
     AMBIGUOUS = auto()
-    UNKNOWN_AISLE = auto()
+    UNKNOWN_AISLE = auto()  # Only pickled events of version 0.10.0 have it.
     MAY_ROTATE = auto()
     POSE_CHANGED = auto()
     UNFIT = auto()

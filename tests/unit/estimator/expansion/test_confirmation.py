@@ -1,12 +1,10 @@
 """A relative pose is accepted only if the same pose was found twice, for robots that nothing blames."""
 
-from types import SimpleNamespace
-
 import numpy as np
 import pytest
 
 from dgorl.estimator.expansion.agreement import has_same_position
-from dgorl.estimator.expansion.beam import _count_confirmations, _select_matchable
+from dgorl.estimator.expansion.beam import _count_confirmations
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -35,12 +33,6 @@ def test_a_turn_around_a_parked_robot_is_another_solution_only_if_that_robot_has
     before = HypothesisSet(0, ((A, *world), (B,)), (Hypothesis(old, 0.0, 1.0, old, 0.0),), {(A, B): 1})
     assert _count_confirmations(before, old, (A, B)) == 1
     assert _count_confirmations(before, turned, (A, B)) == count
-
-
-def test_robots_whose_aisle_is_unknown_merge_only_with_each_other():
-    optima = SimpleNamespace(covariance=np.diag(np.repeat([0.1, 1.0, 5.0, 6.0], 3) ** 2)[None])
-    pairs = [(0, 1), (0, 2), (1, 3), (2, 3)]
-    assert _select_matchable(optima, np.arange(4), 0, pairs) == [(0, 1), (2, 3)]
 
 
 def test_a_blamed_robot_is_never_accepted():
