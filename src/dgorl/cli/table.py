@@ -205,7 +205,7 @@ def _print_unlocated(egos: Mapping[str, Any], console: Console) -> None:
     if names > console.width / 2:  # The reasons do not fit into a table.
         console.print("Not located at the end\n")
         for ego, peers, status, reason, remedy in listed:
-            console.print(plain_text(f"  {peers} from {ego}: {status}: {reason}{remedy and f' Remedy: {remedy}'}"))
+            console.print(plain_text(f"  {peers} from {ego}: {status}: {reason}{remedy and f'. Remedy: {remedy}'}"))
         console.print()
     else:
         table = Table(box=box.SIMPLE_HEAD, title="Not located at the end", title_justify="left")

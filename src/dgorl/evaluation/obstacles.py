@@ -43,5 +43,5 @@ def describe_excess(calibration: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     for row in calibration:
         if row["parameter"] == EXCESS.name:
             amount = f"{max(row['value'], 0.0):.2f} ± {max(row['sigma'], 0.01):.2f} m"
-            remark = "" if row["released"] else " That value still depends on its prior."
+            remark = "" if row["released"] else " That value is rough, and improves with further travel."
             yield f"An obstacle lengthens a range by {amount} on average.{remark}"

@@ -25,6 +25,7 @@ Outages = Mapping[SensorFault, float]
 
 
 _AFTER_DISPUTE = "look at the admissions in events.csv, which say whether that pose has replaced the estimate"
+_ON_WRONG_MAP = "correct the site map first, because a wall that it misplaces may have cut the link; otherwise"
 
 
 def outages_in(tick: Tick) -> Outages:
@@ -33,9 +34,11 @@ def outages_in(tick: Tick) -> Outages:
 
 
 def describe_outages(outages: Outages) -> list[dict[str, Any]]:
-    """Return the entries of the summary's ``faults``."""
+    """Return the entries of the summary's ``faults``. Those of the site map come first, because they cause others."""
     entries = []
-    for fault, until in _join_overlaps(_join_map_faults(outages)).items():
+    joined = _join_overlaps(_join_map_faults(outages))
+    is_map_doubted = any(fault.sensor == SITE_MAP for fault in joined)
+    for fault, until in sorted(joined.items(), key=lambda each: each[0].sensor != SITE_MAP):
         span = f"from t = {fault.since:.1f} to {until:.1f} s{date_suffix(fault.since, until)}"
         advice = fault.advice
         when = f"at t = {fault.since:.1f} s{date_suffix(fault.since)}"
@@ -51,7 +54,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the pose that an operator had set for {fault.robot} was disputed {span}"
             advice = _AFTER_DISPUTE
         elif fault.sensor == SITE_MAP:
-            what = f"for {fault.robot} {span}, the site map {fault.symptom}"
+            what = f"{fault.robot}: {span}, the site map {fault.symptom}; at the end of that time, {fault.action}"
         elif fault.sensor == OPERATOR_POSE:
             what = (
                 f"the pose that an operator had set for {fault.robot} {when} had not taken effect by t = {until:.1f} s"
@@ -60,6 +63,7 @@ def describe_outages(outages: Outages) -> list[dict[str, Any]]:
             what = f"the fixes of {fault.robot} contradicted the team's odometry and ranges {span}, and were not used"
         else:
             what = f"the {fault.sensor} of {fault.robot} was silent {span}, although another radio was within reach"
+            advice = f"{_ON_WRONG_MAP} {advice}" if is_map_doubted else advice
         entries.append({**vars(fault), "until": until, "what": what, "advice": advice})
     return entries
 

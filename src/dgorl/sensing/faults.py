@@ -110,7 +110,8 @@ def disputed_pose(robot: str, stamp: float) -> SensorFault:
 def outside_map(robot: str, since: float) -> SensorFault:
     """Return the fault of a robot whose world position has been outside the site map from ``since`` seconds on."""
     advice = "check the map's `origin` and `resolution`, and that the poses use its frame"
-    return SensorFault(robot, SITE_MAP, since, "does not contain the robot", "no wall checks its pose", advice)
+    symptom = "does not cover the robot's world position"
+    return SensorFault(robot, SITE_MAP, since, symptom, "no wall checks its pose", advice)
 
 
 def map_disagrees(
@@ -133,7 +134,7 @@ def map_disagrees(
 def pose_withdrawn(robot: str, since: float, places: Sequence[complex]) -> SensorFault:
     """Return the fault of a robot that has lost its world pose to obstacles at some ``places`` x + iy in meters."""
     symptom = f"contradicts the world pose, because {_describe_crossing(places)}"
-    advice = "set the robot's pose; if it was right, check the map's `origin` and walls"
+    advice = "check the map's `origin` and walls; if they are right, let the robot be found again, or set its pose"
     return SensorFault(robot, SITE_MAP, since, symptom, "the pose is withdrawn", advice)
 
 

@@ -194,7 +194,7 @@ def test_the_contacts_of_the_peers_count_against_a_frame_that_is_in_doubt():
 def test_a_robot_outside_the_map_is_reported_and_drives_on():
     last = follow(straight_drive(5), site_map=map_of(origin=(50.0, 50.0, 0.0)))[0][10.0]["r1"]
     assert last.world_verdict.status is WorldStatus.USABLE
-    assert [fault.symptom for fault in map_faults(last)] == ["does not contain the robot"]
+    assert [fault.symptom for fault in map_faults(last)] == ["does not cover the robot's world position"]
 
 
 def test_a_large_correction_by_the_map_is_a_jump_and_is_traced():

@@ -83,6 +83,12 @@ def test_the_shape_of_a_path_finds_a_robot_without_any_range(origin):
     assert_is_found(drive(ROUTE, corridors(ROUTE, origin=origin)))
 
 
+def test_the_admission_names_only_the_robot_that_was_found():
+    updates = dgorl.localize(drive(ROUTE, corridors(ROUTE)), initial="unknown", egos=["r2"])
+    events = [event for update in updates for event in update.events]
+    assert [each.robots for each in events if each.words == ("admission", "map", "admitted")] == [("r2", "world")]
+
+
 def test_a_path_that_fits_twice_gives_two_candidates_and_no_pose():
     estimates = estimates_of(drive(ROUTE, corridors(ROUTE, TWIN)))
     assert all(each.team_pose is None for each in estimates)

@@ -45,7 +45,7 @@ from dgorl.io.yaml_files import yaml_text
 from dgorl.logs.time_span import crop, find_span
 from dgorl.occupancy.setting import with_map_path
 from dgorl.protocol.releases import Settings
-from dgorl.sensing.faults import FIX, RADIO
+from dgorl.sensing.faults import FIX, RADIO, SITE_MAP
 
 OTHER_PATH = "choose another path with --write"
 UNREADABLE = "docs/reference/log-formats.md describes the formats"
@@ -174,6 +174,8 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
             opening = "Some fixes are not as they are stated:"
         if any(finding.area == RADIO for finding in findings):
             opening = "A radio has fallen silent:"
+        if any((finding.area, finding.level) == (SITE_MAP, Level.WARNING) for finding in findings):
+            opening = "The site map does not fit:"
         return f"{opening} see the {counted(counts[Level.WARNING], 'warning')} marked with ! above{notes}."
     return f"No problem was found{notes}."
 

@@ -131,9 +131,10 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
 
 def _report_admission(proposal: Proposal) -> None:
     component = proposal.component
-    report(
-        EventKind.ADMISSION, component.members, proposal.origin, Admission.ADMITTED, sigma_m=_largest_sigma(component)
-    )
+    members = set(component.members)
+    if proposal.origin is Origin.MAP:  # The particles have found one robot, and say nothing about the others.
+        members -= {key for track in proposal.before for key in track.component.segments}
+    report(EventKind.ADMISSION, members, proposal.origin, Admission.ADMITTED, sigma_m=_largest_sigma(component))
 
 
 def _largest_sigma(component: Component) -> float:
