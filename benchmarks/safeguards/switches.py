@@ -84,7 +84,7 @@ SWITCHES: Mapping[str, Switch] = {
         "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, ("creeping",)
     ),
     "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),
-    "particles": Switch("The search on the map", {"pipeline:locate_on_map": _argument(0)}, MAPPED),
+    "particles": Switch("The search on the map", {"pipeline:search_on_map": _argument(0)}, MAPPED),
     "judging": _bypass("The particles' refusal of a merge", "search:passes_map", _always(True), MAPPED),
     "mismatch": Switch(
         "The widening for a mismatch",

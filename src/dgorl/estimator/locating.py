@@ -1,4 +1,4 @@
-"""The step of a checkpoint that searches the site map for the robots without a world pose."""
+"""The steps of a checkpoint that search the site map for the robots without a world pose, and place them."""
 
 from __future__ import annotations
 
@@ -21,21 +21,42 @@ from dgorl.estimator.walls.record import WallRecord
 from dgorl.estimator.world_frame import find_track_of, select_in_world
 
 
-def locate_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
-    """Return the checkpoint with the newest particles, and with a world pose for each robot that they have found.
+def search_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+    """Return the checkpoint with the newest particles.
 
     Only a team that has the world frame is known to be on the map, so no other is searched for.
     """
     if step.view.given.site_map is None:
         return checkpoint
     with failures.guard(()):
+        return _search(checkpoint, step)
+    return replace(checkpoint, map_searches={})
+
+
+def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+    """Return the checkpoint with a world pose for each robot that the particles have found.
+
+    Stage 2 also uses the ranges between newcomers, so its poses are better. Robots on whose world poses it has agreed
+    since the ``previous`` checkpoint are therefore left to it for one more.
+    """
+    if not checkpoint.map_searches:
+        return checkpoint
+    held = checkpoint.robots.excluded | (_select_agreed(checkpoint) - _select_agreed(previous))
+    with failures.guard(()):
         located = select_in_world(checkpoint.tracks)
-        found = _search(checkpoint, step)
+        found = _place(checkpoint, step, held)
         while select_in_world(found.tracks) != located:  # The ranges to each new member help to find the next ones.
             located = select_in_world(found.tracks)
-            found = _search(found, step)
+            found = _place(_search(found, step), step, held)
         return _conclude(found, step, located - select_in_world(checkpoint.tracks))
     return replace(checkpoint, map_searches={})
+
+
+def _select_agreed(checkpoint: Checkpoint) -> set[SegmentKey]:
+    """Return the segments of the hypothesis sets that agree on the world pose of a newcomer."""
+    located = select_in_world(checkpoint.tracks)
+    sets = (each for each in checkpoint.hypothesis_sets if not all(map(located.isdisjoint, each.agreed)))
+    return {key for each in sets for key in each.segments}
 
 
 def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
@@ -46,8 +67,12 @@ def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
     searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
     tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
-    tracks = place_found(searches, step, tracks, checkpoint.robots.excluded)
     return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
+
+
+def _place(checkpoint: Checkpoint, step: Step, held: Set[SegmentKey]) -> Checkpoint:
+    step = replace(step, valid_from=_find_valid_times(checkpoint, step))
+    return replace(checkpoint, tracks=place_found(checkpoint.map_searches, step, checkpoint.tracks, held))
 
 
 def _is_map_doubted(checkpoint: Checkpoint, world: Track) -> bool:

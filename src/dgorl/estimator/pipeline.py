@@ -26,7 +26,7 @@ from dgorl.estimator.following import conclude_tracking, continue_tags, follow_t
 from dgorl.estimator.formation.formation import form_graph
 from dgorl.estimator.graph.component import Step
 from dgorl.estimator.jumps import add_search_jumps
-from dgorl.estimator.locating import locate_on_map
+from dgorl.estimator.locating import place_on_map, search_on_map
 from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.parting import continue_coasting, part_components
 from dgorl.estimator.recovery import Failures
@@ -83,10 +83,11 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
         surveyed = restore_survey(report_members(parted, given), step)
-        located = locate_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
-        merged = search_and_merge(report_members(located, given), located.applied_to(view), failures)
+        mapped = search_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
+        merged = search_and_merge(mapped, mapped.applied_to(view), failures)
+        placed = place_on_map(report_members(merged, given), previous, Step.at(merged.applied_to(view), now), failures)
 
-    counted = add_search_jumps(report_members(merged, given), followed.tracks, previous, view.given.status)
+    counted = add_search_jumps(report_members(placed, given), followed.tracks, previous, view.given.status)
     checked = check_walls(counted, step)
     extend_trace(checked, followed.runs)
     return continue_tags(checked, followed, step.view)

@@ -12,10 +12,13 @@ import dgorl
 from dgorl import Fix, Log, Odometry, Range, se2
 from dgorl.estimator.admission.admit import Refusal
 from dgorl.estimator.events import collect_events
+from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
-from dgorl.estimator.locating import locate_on_map
+from dgorl.estimator.locating import search_on_map
 from dgorl.estimator.map_search.placing import passes_map
 from dgorl.estimator.store.segments import WORLD_KEY
+from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.world_frame import select_in_world
 from dgorl.logs.log import in_order
 from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
 
@@ -141,17 +144,36 @@ def test_the_update_period_does_not_change_the_pose():
     np.testing.assert_array_equal(rare[max(rare)].team_pose.pose, frequent[max(rare)].team_pose.pose)
 
 
+def test_the_particles_wait_for_one_checkpoint_when_stage_2_first_agrees(monkeypatch):
+    def find_time_of_placing():
+        return next(each.stamp for each in estimates_of(log) if each.team_pose is not None)
+
+    def agree(checkpoint, *arguments):
+        """Stage 2 agrees on r2 from the moment at which the particles would place it, but never merges it."""
+        if checkpoint.stamp < usual - CHECKPOINT_INTERVAL or not checkpoint.map_searches:
+            return checkpoint
+        pair = (*select_in_world(checkpoint.tracks), *checkpoint.map_searches)
+        paths = {key: PoseSequence(0, np.zeros((1, 3))) for key in pair}
+        hypothesis = Hypothesis(Component(paths), 0.0, 1.0, Component(paths), 0.0)
+        return replace(checkpoint, hypothesis_sets=(HypothesisSet(0, (pair,), (hypothesis,), {pair: 1}, is_idle=True),))
+
+    log = drive(ROUTE, corridors(ROUTE))
+    usual = find_time_of_placing()
+    monkeypatch.setattr("dgorl.estimator.pipeline.search_and_merge", agree)
+    assert find_time_of_placing() == usual + CHECKPOINT_INTERVAL
+
+
 def record_searches(log):
     """Return the searches at each checkpoint of a replay."""
     found = {}
 
     def locate(*arguments):
-        checkpoint = locate_on_map(*arguments)
+        checkpoint = search_on_map(*arguments)
         found[checkpoint.stamp] = checkpoint.map_searches
         return checkpoint
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("dgorl.estimator.pipeline.locate_on_map", locate)
+        patch.setattr("dgorl.estimator.pipeline.search_on_map", locate)
         estimates_of(log)
     return found
 
