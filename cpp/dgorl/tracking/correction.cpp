@@ -471,7 +471,7 @@ class Correction {
     u.variance += shared_second_order(h, b);
     inform_fault_test(h, b, u);
     apply(mixture_, h, u.cross, u.innovation, u.variance);
-    if (obstacles_.present.is_mapped && obstacles_.present.count > 0.0) hold_range_calibration(h, u);
+    if (obstacles_.may_pass_for_offset) hold_range_calibration(h, u);
     if (hides_rotation(h)) hold_rotation(h, u);
   }
 

@@ -108,11 +108,13 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   out.earlier_variance = link.obstacle_variance;
   const bool is_continued = moving <= kLongestFollowed && out.present.is_mapped == link.obstacles.is_mapped;
   out.novelty = shows_classes;
-  if (!is_continued) return out;
-  if (moving == 0.0) {  // A correction of the poses moves no obstacle onto a parked link.
+  if (is_continued && moving == 0.0) {  // A correction of the poses moves no obstacle onto a parked link.
     out.present = link.obstacles;
     out.variance = std::max(variance_behind(mixture, source, out.present), link.obstacle_variance);
   }
+  out.may_pass_for_offset = out.present.is_mapped && out.present.count > 0.0 &&
+                            find_size(mixture, statistics).mean_square > source.link_offset;
+  if (!is_continued) return out;
   const double travel = moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
   out.covariance = std::exp(-travel / out.present.travel) * std::min(out.variance, out.earlier_variance);
   out.run = std::min(count_sharing(out.present, travel), statistics.longest_run);

@@ -20,6 +20,8 @@ struct LinkObstacles {
   Obstacles present = {};  // as they act
   double mapped_count = 0.0;
   Detour detour = {};
+  // Whether the map has obstacles on the link, and those of this site may add more than a link's own offset.
+  bool may_pass_for_offset = false;
   // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
   // both.
   double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;

@@ -86,6 +86,16 @@ def test_masonry_is_learned_as_an_excess_and_not_as_an_offset():
     assert max(abs(each.value) for each in records.calibrations[-1].parameters if each.name == "range_bias") < 0.15
 
 
+@pytest.mark.long
+def test_blocked_links_teach_an_offset_if_the_walls_add_nothing():
+    """The radios are above the walls. Each robot has a room of its own, so the map shows their links blocked."""
+    log = rooms(3, 0.0, 200)
+    longer = (replace(each, range=each.range + 0.15) if isinstance(each, Range) else each for each in log.measurements)
+    records = replay(replace(log, measurements=tuple(longer)))
+    offsets = [each.value for each in records.calibrations[-1].parameters if each.name == "range_bias"]
+    assert np.mean(offsets) == pytest.approx(0.15, abs=0.04)
+
+
 @cache
 def with_reflection(anchor):
     """Return the log of r1 in the first room. From 30 s on, its range to an anchor grows until it is 12 m too long."""
