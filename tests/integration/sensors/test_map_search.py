@@ -195,6 +195,7 @@ def test_the_particles_allow_only_poses_among_their_candidates():
     twin = (35.0, 5.0, -pi / 2)
     assert judge(searches, now, (15.0, 5.0, -pi / 2), twin) == []
     assert judge(searches, now, (15.0, 5.0, pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
+    assert judge(searches, now, (13.3, 5.0, -pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
     assert judge(searches, now, (8.0, 2.0, -pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
 
 

@@ -32,10 +32,11 @@ def passes_map(searches: Searches, component: Component, now: float) -> bool:
         refuse(Origin.SEARCH, clouds, now, Refusal.SHORT_PATH, travel_m=travel_m, limit_m=MAP_SEARCH.trusted_travel_m)
         return False
     poses = {key: component.sequences[key].at(searches[key].keyframe) for key in clouds}
-    shares = {key: _measure_support(cloud, poses[key]) for key, cloud in clouds.items()}
     # Stage 2 adds only the ranges between newcomers to what the particles know, and a single one has none.
     is_single = sum(key in searches for key in component.segments) == 1
     limit = MAP_SEARCH.placing_share if is_single else MAP_SEARCH.refusing_share
+    size = 1.0 if is_single else MAP_SEARCH.refusing_size
+    shares = {key: _measure_support(cloud, poses[key], size) for key, cloud in clouds.items()}
     refused = [key for key, share in shares.items() if share < limit]
     if refused:
         numbers = {"probability": min(shares.values()), "limit": limit}
@@ -50,10 +51,10 @@ def _find_judge(search: MapSearch, component: Component, key: SegmentKey) -> Clo
     return search.cloud if has_pose and search.is_fitting else None
 
 
-def _measure_support(cloud: Cloud, pose: Array) -> float:
-    """Return the probability of a mode around a world pose (3,)."""
-    angle = MAP_SEARCH.mode_rad if cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
-    return cloud.share_near(pose.tolist(), MAP_SEARCH.mode_m, angle)
+def _measure_support(cloud: Cloud, pose: Array, size: float) -> float:
+    """Return the probability of the region around a world pose (3,) that is ``size`` times as wide as a mode."""
+    angle = size * MAP_SEARCH.mode_rad if cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
+    return cloud.share_near(pose.tolist(), size * MAP_SEARCH.mode_m, angle)
 
 
 def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held: Set[SegmentKey]) -> tuple[Track, ...]:

@@ -80,8 +80,12 @@ class MapSearchTuning:
 
     Stage 2 does not know the walls on a link. On a short path, it takes a change of their excess for a heading.
     """
-    refusing_share: float = 0.1
-    """Poses of several robots from stage 2 are refused if a mode around one of them would have less."""
+    refusing_share: float = 0.02
+    refusing_size: float = 0.5
+    """Poses of several robots from stage 2 are refused if one has less probability within this share of a mode's width.
+
+    A whole mode around a pose that is 2 m off would still overlap the true one.
+    """
 
 
 MAP_SEARCH = MapSearchTuning()
