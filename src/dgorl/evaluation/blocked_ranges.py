@@ -63,7 +63,7 @@ class BlockedRanges:
     def advise(self, *, has_map: bool) -> str:
         """Return the risk and the remedy as one clause."""
         if has_map and not self.is_harmful:
-            return "that is usual behind heavy walls; on a site without any, check that its map shows all obstacles"
+            return "that is usual behind heavy walls; without any, check that the site map shows all racks and walls"
         risk = "errors can reach meters and the ellipses can be too small"
         if not self.is_harmful:
             risk = f"the true share can be several times as high, and if a third are blocked, {risk}"

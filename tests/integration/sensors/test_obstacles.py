@@ -182,6 +182,6 @@ def test_results_name_the_blocked_links_and_the_excess():
 def test_a_map_without_free_space_under_the_robots_is_reported():
     log = rooms(4, 0.2)
     assert not describe_misplaced_map(replay(log).outages)
-    for wrong, words in ((map_of(origin=(100.0, 100.0, 0.0)), "not contain"), (map_of((0, 0, 20, 10)), "crosses")):
+    for wrong, words in ((map_of(origin=(100.0, 100.0, 0.0)), "not cover"), (map_of((0, 0, 20, 10)), "crosses")):
         entries = describe_misplaced_map(replay(log, site_map=wrong).outages)
         assert any(words in entry["what"] for entry in entries)
