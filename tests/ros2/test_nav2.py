@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
+from tests.ros2.nav2.site import STATIONS
 
 if TYPE_CHECKING:
     from tests.ros2.nav2.shift import Robot, Shift
@@ -26,7 +27,10 @@ pytestmark = [
 GOALS = 40
 CAREFUL_CLICK = np.array([0.05, -0.05, 0.03])
 CARELESS_CLICK = np.array([0.2, -0.2, 0.15])
+WRONG_CLICK = np.array([0.0, 0.0, 1.5])
 LARGEST_ERROR_M = 0.5
+OPERATOR_DELAY_S = 10.0
+"""The time until an operator notices an accident."""
 
 
 def reach(shift: Shift, goals: int) -> None:
@@ -42,6 +46,26 @@ def wait_for_speed(shift: Shift, robot: Robot) -> None:
         return dist(before[:2], robot.drivers.truth[:2]) > 0.35
 
     shift.run_until(is_fast, 120.0)
+
+
+def measure_travel(shift: Shift, robot: Robot, seconds: float) -> float:
+    """Run for this time, and return the length of the robot's path in meters."""
+    path = [robot.drivers.truth[:2]]
+    for _ in range(round(10 * seconds)):
+        shift.run(0.1)
+        path.append(robot.drivers.truth[:2])
+    return float(np.linalg.norm(np.diff(path, axis=0), axis=1).sum())
+
+
+def set_right_pose(shift: Shift, robot: Robot) -> None:
+    """End an accident with a careful click, after which the robot must drive again."""
+    clicked_at = shift.now
+    robot.console.click(robot.drivers.truth + CAREFUL_CLICK)
+    shift.run_until(lambda: robot.console.stop_reason == "none", 30.0)
+    print(f"It may drive {shift.now - clicked_at:.1f} s after the right click, with an error of {robot.error:.2f} m.")
+    assert robot.error < LARGEST_ERROR_M
+    shift.kidnapped = None
+    wait_for_speed(shift, robot)
 
 
 def set_first_poses(shift: Shift) -> None:
@@ -81,6 +105,35 @@ def click_carelessly(shift: Shift, robot: Robot) -> None:
     assert worst < LARGEST_ERROR_M
 
 
+def click_wrongly(shift: Shift, robot: Robot) -> None:
+    """Give a driving robot a wrong heading, with which it would soon hit a wall."""
+    wait_for_speed(shift, robot)
+    robot.console.click(robot.drivers.truth + WRONG_CLICK)
+    driven = measure_travel(shift, robot, OPERATOR_DELAY_S)
+    print(f"The robot drove {driven:.2f} m after the wrong click.")
+    assert robot.console.stop_reason == "pose_disputed"
+    assert max(each.error for each in shift.robots.values()) < LARGEST_ERROR_M
+    set_right_pose(shift, robot)
+
+
+def kidnap(shift: Shift, robot: Robot) -> None:
+    """Carry a driving robot to the nearest station that is 2 m from all robots, and report that only afterward."""
+    wait_for_speed(shift, robot)
+    before = robot.drivers.truth
+    positions = [each.drivers.truth[:2] for each in shift.robots.values()]
+    vacant = [station for station in STATIONS if all(dist(station, each) > 2.0 for each in positions)]
+    place = min(vacant, key=lambda station: dist(station, before[:2]))
+    shift.kidnapped = robot
+    robot.drivers.carry(np.array([*place, before[2] + 2.0]))
+    shift.run_until(lambda: not robot.drivers.is_lifted, 30.0)
+    driven = measure_travel(shift, robot, OPERATOR_DELAY_S)
+    print(f"The robot was carried {dist(place, before[:2]):.1f} m without a report, and then drove {driven:.2f} m.")
+    assert robot.console.stop_reason != "none" or robot.error < LARGEST_ERROR_M
+    shift.run_until(robot.console.call("moved").done, 10.0)
+    shift.run(2.0)
+    set_right_pose(shift, robot)
+
+
 def lose_pose(shift: Shift, robot: Robot) -> None:
     """Carry a robot away while its goal is active. Neither that goal nor a recovery may move it."""
     wait_for_speed(shift, robot)
@@ -99,8 +152,7 @@ def lose_pose(shift: Shift, robot: Robot) -> None:
     assert robot.console.spin_request.result().accepted
     assert robot.console.stop_reason != "none"
     assert se2.between(place, robot.drivers.truth) == pytest.approx(0.0, abs=0.01)
-    robot.console.click(place + CAREFUL_CLICK)
-    wait_for_speed(shift, robot)
+    set_right_pose(shift, robot)
 
 
 @pytest.mark.parametrize("has_anchors", [True, False], ids=["anchors", "fixes"])
@@ -117,5 +169,9 @@ def test_robots_reach_their_goals_without_touching_a_wall(tmp_path: Path, domain
         click_carelessly(shift, shift.robots["r1"])
         reach(shift, 20)
         lose_pose(shift, shift.robots["r2"])
+        reach(shift, 26)
+        click_wrongly(shift, shift.robots["r2"])
+        reach(shift, 32)
+        kidnap(shift, shift.robots["r2"])
         reach(shift, GOALS)
         assert max(shift.misses) < 0.25 + LARGEST_ERROR_M

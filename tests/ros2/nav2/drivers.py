@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from math import inf
+from math import ceil, dist, inf
 
 import numpy as np
 
@@ -21,6 +21,7 @@ from tests.ros2.nav2.site import measure_path
 
 STEP_S = 0.1
 RADIUS_M = 0.17
+WALKING_SPEED_M_S = 1.0
 RANGE_SIGMA_M = 0.1
 GYRO_SIGMA = 0.003
 """The standard deviation of the gyro's noise and of its bias, in rad/s."""
@@ -40,6 +41,7 @@ class Drivers:
         self._gyro_bias = self._random.normal(0.0, GYRO_SIGMA)
         self._peers = [each for each in radios if each != name]
         self._now = 0.0
+        self._poses_in_air: list[Array] = []
         self._command = (0.0, 0.0)
         self._commanded_at = -inf
         self._layout = MessageTypes().layouts(TWIST)[0]
@@ -47,6 +49,15 @@ class Drivers:
         for topic, kind in (topics | {f"uwb/{peer}": RANGE for peer in self._peers}).items():
             node.advertise(f"/{name}/{topic}", kind)
         node.subscribe(f"/{name}/cmd_vel", TWIST, self._take_command, False)
+
+    @property
+    def is_lifted(self) -> bool:
+        return bool(self._poses_in_air)
+
+    def carry(self, place: Array) -> None:
+        """Carry the robot straight to a pose. The gyro senses the turn, and the wheels obey ``cmd_vel`` in the air."""
+        steps = ceil(dist(self.truth[:2], place[:2]) / WALKING_SPEED_M_S / STEP_S)
+        self._poses_in_air = list(np.linspace(self.truth, place, steps + 1)[1:])
 
     def step(self, now: float) -> None:
         """Drive until ``now`` seconds, and publish the gyro and the odometry."""
@@ -56,6 +67,8 @@ class Drivers:
         (measured,) = self._base.step(commands, now - STEP_S, now)
         assert isinstance(measured, Movement)
         motion = se2.between(before, self._base.truth[self._name])
+        if self.is_lifted:
+            motion = se2.between(self.truth, self._poses_in_air.pop(0))
         self.truth = se2.compose(self.truth, motion)
         rate = float(motion[2] / STEP_S + self._random.normal(self._gyro_bias, GYRO_SIGMA))
         imu = {"angular_velocity": {"z": rate}, "linear_acceleration": {"z": 9.81}}

@@ -61,6 +61,8 @@ class Shift:
     ) -> None:
         self.misses: list[float] = []
         """The true distance in meters from each goal that Nav2 has reached."""
+        self.kidnapped: Robot | None = None
+        """A robot that was carried without a report, and is not rescued yet. Its errors are not scored."""
         self._errors: list[float] = []
         self._clearance = inf
         self._separation = inf
@@ -127,15 +129,17 @@ class Shift:
                 robot.drivers.publish_ranges(positions | self._anchors)
             if has_fixes and self._steps % FIX_STEPS == 0:
                 robot.drivers.publish_fix()
-            if not has_fixes and robot.console.stop_reason == "none" and robot.error < inf:
+            is_scored = not has_fixes and robot is not self.kidnapped
+            if is_scored and robot.console.stop_reason == "none" and robot.error < inf:
                 self._errors.append(robot.error)
             if robot.console.reached:
                 self.misses.append(dist(robot.console.reached.pop(), positions[name]))
-        self._check_contacts(list(positions.values()))
+        self._check_contacts([positions[name] for name, robot in self.robots.items() if not robot.drivers.is_lifted])
 
     def _check_contacts(self, positions: list[list[float]]) -> None:
         self._clearance = min(self._clearance, site.measure_clearances(np.array(positions)).min() - RADIUS_M)
-        self._separation = min(self._separation, *(dist(*pair) - 2 * RADIUS_M for pair in combinations(positions, 2)))
+        gaps = [dist(*pair) - 2 * RADIUS_M for pair in combinations(positions, 2)]
+        self._separation = min([self._separation, *gaps])
         assert min(self._clearance, self._separation) > 0, f"a collision among {positions}, at {self.describe()}"
 
     def _write_files(self, folder: Path, names: list[str]) -> None:
