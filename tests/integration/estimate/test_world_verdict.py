@@ -153,6 +153,15 @@ def test_a_pose_that_only_gives_a_heading_keeps_a_good_position():
     assert world_error(log, estimates[20.0]["r1"]) < 0.15
 
 
+@pytest.mark.parametrize("stamp", [16.1, 17.3, 18.1])
+def test_a_set_heading_does_not_follow_the_tracker_s_corrections_of_an_unknown_one(stamp):
+    log = errand_log([[rest(20)], [circles(1, 20)], [circles(2, 20)]])
+    fixes = fixes_of(log, "r2"), fixes_of(log, "r3")
+    estimates, _ = follow(adding(log, *fixes, click(log, "r1", stamp, (0.0, 0.0, 1.0))), "unknown")
+    assert estimates[15.0]["r1"].world_verdict.status is WorldStatus.NO_HEADING
+    assert estimates[20.0]["r1"].world_verdict.pose.pose[2] == pytest.approx(1.0, abs=0.01)
+
+
 def test_a_pose_through_wall_after_wall_is_withdrawn():
     walls = map_of(*((x, 0, x + 0.2, 10) for x in (2.5, 4.5, 6.5)), origin=ORIGIN)
     motion = {"heading_per_metre": 0.005, "heading_per_second": 0.001, "linear_scale": 1.0, "angular_scale": 1.0}

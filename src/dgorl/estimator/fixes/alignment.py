@@ -12,7 +12,7 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.ellipse import major_sigma
 from dgorl.estimator.fixes.tuning import FIXES
-from dgorl.estimator.graph.component import Component, Link, Step, pose_at, reaches_back_to
+from dgorl.estimator.graph.component import Component, Link, Step, pose_at, reaches_back_to, single_component
 from dgorl.estimator.graph.propagation import move_covariance
 from dgorl.estimator.sensors.fix import mount_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS
@@ -89,9 +89,13 @@ def fix_sigma(fix: Fix) -> float:
 
 def propagate_fix(step: Step, component: Component, key: SegmentKey, fix: Fix) -> WorldPose:
     """Return the world pose that a recent fix with a heading gives to the newest pose of its robot."""
-    stamp = max(fix.stamp, component.sequences[key].first / KEYFRAMES_PER_SECOND)
+    begin = component.sequences[key].first / KEYFRAMES_PER_SECOND
+    end = component.sequences[key].last / KEYFRAMES_PER_SECOND
+    # The estimated path would not do, because it also holds the tracker's corrections.
+    reckoned = single_component(step.segments[key], begin, end)
+    at_fix = pose_at(reckoned, key, max(fix.stamp, begin), step.segments)
+    motion = se2.between(at_fix, reckoned.sequences[key].poses[-1])
     pose, tangent = body_pose(fix, 0.0)
-    motion = se2.between(pose_at(component, key, stamp, step.segments), component.sequences[key].poses[-1])
     noise = np.diag((TRACKING.least_odometry_error * motion) ** 2)
     return WorldPose(key, se2.compose(pose, motion), move_covariance(tangent, motion) + noise, [(key, True)])
 
