@@ -24,6 +24,8 @@ local_costmap:
     ros__parameters:
       # Without the static layer, a recovery would back the robot into a wall.
       plugins: [static_layer, peer_layer, inflation_layer]
+      # Nav2 squeezes past a wall with no gap, but the walls are only as exact as the pose. This is its typical error.
+      footprint_padding: &padding 0.1
       initial_transform_timeout: &one_year 31536000.0 # By default, the bringup fails after a minute without a pose.
       peer_layer: &peer_layer
         plugin: nav2_costmap_2d::ObstacleLayer
@@ -50,6 +52,7 @@ global_costmap:
   global_costmap:
     ros__parameters:
       plugins: [static_layer, peer_layer, inflation_layer]
+      footprint_padding: *padding
       initial_transform_timeout: *one_year
       peer_layer: *peer_layer
 

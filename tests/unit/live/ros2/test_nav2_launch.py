@@ -212,6 +212,7 @@ def test_the_topics_follow_the_namespace_and_the_name(launch: Launch, namespace:
     assert monitor["FootprintApproach.type"] == "a"
     for name in ("local_costmap", "global_costmap"):
         assert parameters_of(nodes, f"{prefix}/{name}/{name}")["peer_layer.peers.topic"] == f"{topics}/obstacles"
+        assert parameters_of(nodes, f"{prefix}/{name}/{name}")["footprint_padding"] == 0.1
 
 
 def test_the_tutorials_parameters_change_only_what_they_name(launch: Launch) -> None:
