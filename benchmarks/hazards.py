@@ -28,7 +28,8 @@ def measure(options: Options) -> str:
     eventful = [run(shorten(script, options.seconds)) for script in scripts]
     calm = [run(replace(each, events=(), aftermath_s=min(CALM_S, options.seconds))) for each in scripts[::CALM_EVERY]]
     rows = [["With events", *summarize(eventful)], ["Without events", *summarize(calm)]]
-    return f"{table(('Sequences', *COLUMNS), rows)}\n\n{describe_causes(eventful)} {describe_seeds(seeds)}"
+    notes = describe_violations(scripts, eventful), describe_causes(eventful), describe_seeds(seeds)
+    return f"{table(('Sequences', *COLUMNS), rows)}\n\n{' '.join(notes)}"
 
 
 def shorten(script: Script, seconds: float) -> Script:
@@ -53,6 +54,17 @@ def summarize(outcomes: Sequence[Outcome]) -> list[str]:
         str(sum(len(each.failed_rescues) for each in outcomes)),
         number(100 * sum(each.stopped_s for each in outcomes) / working_s if working_s else None, 1),
     ]
+
+
+def describe_violations(scripts: Sequence[Script], outcomes: Sequence[Outcome]) -> str:
+    """Return sentences on the violations among anchors, and on the longest of all. Hidden ones count too."""
+    among_anchors = [outcome for script, outcome in zip(scripts, outcomes, strict=True) if script.anchors]
+    violations = sum(len(each.violations) for each in among_anchors)
+    longest_m = max((each.driven_m for outcome in outcomes for each in outcome.violations), default=0.0)
+    return (
+        f"The {len(among_anchors)} sequences with events among anchors had {violations} of these violations. "
+        f"The longest of all was {longest_m:.1f} m."
+    )
 
 
 def describe_causes(outcomes: Sequence[Outcome]) -> str:
