@@ -6,11 +6,15 @@ import json
 import shutil
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
+from dgorl.cli.commands.doctor import FIT, _verdict
+from dgorl.diagnostics.findings import warning
 from dgorl.logs.writer import write_folder
+from dgorl.sensing.faults import FIX, SITE_MAP
 from tests.support.commandline import ENVIRONMENT, Dgorl, command, on_terminal
 from tests.support.wired_team import swapped_radios, wired_team, with_mistakes
 
@@ -30,6 +34,19 @@ def test_this_installation_passes_the_checks(dgorl: Dgorl) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
     assert "the compiled core works" in done.stdout
     assert done.stdout.splitlines()[-1].startswith(("No problem was found.", "No problem was found; notes"))
+
+
+@pytest.mark.parametrize(
+    ("areas", "opening"),
+    [
+        ((FIT,), "Some measurements do not fit:"),
+        ((FIT, FIX), "Some fixes are not as they are stated:"),
+        ((FIT, FIX, SITE_MAP), "The site map does not fit:"),
+    ],
+)
+def test_the_last_sentence_names_the_cause_of_the_other_warnings(areas: tuple[str, ...], opening: str) -> None:
+    findings = [warning(area, "a symptom", "a remedy") for area in areas]
+    assert _verdict(Counter(each.level for each in findings), findings).startswith(opening)
 
 
 def test_a_valid_log_passes_and_is_summarized(dgorl: Dgorl, log: Path) -> None:

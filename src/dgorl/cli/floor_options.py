@@ -60,7 +60,8 @@ class FloorOptions:
         """Return the scenario, or None without a floor. Raises ConfigurationError."""
         if self.floor is None:
             for name in (each.name for each in fields(self) if getattr(self, each.name) != each.default):
-                raise ConfigurationError(f"--{name.replace('_', '-')} has no effect without --floor. Add a site map.")
+                remedy = "Add `--floor office`, or name your own Nav2 map."
+                raise ConfigurationError(f"--{name.replace('_', '-')} has no effect without --floor. {remedy}")
             return None
         if not 0.1 <= self.minutes < inf:
             raise ConfigurationError(f"--minutes must be a number from 0.1 on, got {self.minutes:g}")

@@ -147,7 +147,8 @@ def _print_diagnosis(summary: Mapping[str, Any], session: Session, console: Cons
     if "diagnosis" in summary:
         paths = map(str, session.paths or (session.log.path,))
         command = shlex.join(["dgorl", "doctor", *paths, *session.reading_options, "--write", "repairs.yaml"])
-        print_line(console, f"`{command}` checks the log for mistakes, and writes their repairs for --config.")
+        reason = "The run located few poses, or found signs of a mistake."
+        print_line(console, f"{reason} `{command}` checks the log, and writes its repairs for --config.")
 
 
 def _is_poor(records: Records, configuration: Configuration) -> bool:

@@ -176,7 +176,7 @@ def _initial_poses_and_truth(log: Log) -> Iterator[Finding]:
     if without := [robot for robot in log.robots if robot not in log.starts]:
         yield note(AREA, f"there is no initial pose for {', '.join(without)}, so `--initial known` cannot be used")
     elif log.robots:
-        yield ok(AREA, "all robots have an initial pose")
+        yield ok(AREA, "all robots have an initial pose, which `--initial known` uses")
     if not log.truth:
         yield note(
             AREA, "there is no ground truth, so errors cannot be scored", "give it with `dgorl run --truth FILE`"

@@ -169,7 +169,7 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
     notes = f", with {counted(counts[Level.NOTE], 'note')}" if counts[Level.NOTE] else ""
     if counts[Level.WARNING]:
         is_misfit = any((finding.area, finding.level) == (FIT, Level.WARNING) for finding in findings)
-        opening = "The data do not fit:" if is_misfit else "No problem was found, but"
+        opening = "Some measurements do not fit:" if is_misfit else "No problem was found, but"
         if any(finding.area == FIX for finding in findings):
             opening = "Some fixes are not as they are stated:"
         if any(finding.area == RADIO for finding in findings):

@@ -21,7 +21,7 @@ class Wording:
 _EVIDENCE = {
     "admitted": "it was merged with others",
     "known": "it has a known initial pose",
-    "passed": "it has passed its last challenge",
+    "passed": "new searches have not contradicted its pose",
     "doubt": "it has stalled, slipped or restarted, or the measurements fit poorly",
     "awaited": "it was switched off, has restarted, or has its pose from a fix",
     "confirmed": "the ranges agree with its pose",
@@ -30,7 +30,7 @@ _EVIDENCE = {
     "fits": "no test blames it any more",
     "unfit": "its data do not fit the search after a fault",
     "unfit_lasts": "its data have not fitted the search several times in a row",
-    "contradicted": "a challenge, its fixes, its gyro or the walls contradict its pose",
+    "contradicted": "a new search, its fixes, its gyro or the walls contradict its pose",
     "unsupported": "its pose rests on a wrong one",
     "left": "it has lost its tie to the others, without a fault",
     "ignored": "it has left the estimated neighborhood",
@@ -98,7 +98,7 @@ WORDINGS: Mapping[str, Wording] = {
         causes=_EVIDENCE,
         results={
             "searched": "is searched for",
-            "on_trial": "is tracked on trial",
+            "on_trial": "is tracked, and will be checked by new searches",
             "proven": "is tracked and needs no more checks",
             "unconfirmed": "waits for ranges that confirm its pose",
             "suspected": "is suspected of a fault",
@@ -178,21 +178,21 @@ NUMBERS: Mapping[str, str] = {
     "blocked_start": "ranges that look blocked from the known pose",
     "chi_square": "χ² of {}",
     "contacts": "contacts with walls: {}",
-    "displaced": "robots that would move: {}",
+    "displaced": "robots with another pose: {}",
     "evidence_nats": "log likelihood ratio of {}",
     "excluded_s": "excluded for {} s",
     "gain_nats": "log likelihood higher by {}",
     "gap_s": "gap of {} s",
     "groups": "{} groups",
     "hypotheses": "hypotheses: {}",
-    "jumps": "jumps so far: {}",
+    "jumps": "counter of jumps: {}",
     "lasted_s": "for {} s",
     "limit": "limit {}",
     "travel_m": "driven {} m",
     "limit_m": "limit {} m",
     "misfit": "misfit of {}",
     "misled": "misled robots: {}",
-    "needed_nats": "{} needed",
+    "needed_nats": "{} needed for a change",
     "needed_s": "{} s needed",
     "objecting": "objecting sources: {}",
     "probability": "probability of {}",
@@ -229,7 +229,7 @@ def describe_event(event: Event) -> str:
     if wording is None or cause not in wording.causes or (result and result not in wording.results):
         outcome = f", with the result “{_spell(result)}”" if result else ""
         return f"{name_kind(event).capitalize()}: the cause is “{_spell(cause)}”{outcome}."
-    each = "The robot" if len(event.robots) == 1 else "Each robot"
+    each = "The robot" if len(event.robots) == 1 else "Each of them"
     return wording.sentence.format(
         each=each, cause=wording.causes[cause], result=wording.results.get(result, "")
     ).strip()
@@ -241,7 +241,7 @@ def describe_numbers(event: Event) -> str:
     for name, value in event.numbers:
         words = NUMBERS.get(name, f"{_spell(name)} {{}}")
         if value or "{}" in words:
-            parts.append(words.format(f"{value:.4g}"))
+            parts.append(words.format(f"{value:.3g}" if abs(value) < 100 else f"{value:.0f}"))
     return "; ".join(parts)
 
 

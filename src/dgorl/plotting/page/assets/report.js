@@ -110,7 +110,9 @@ class Report {
     const driven = summary.robots?.filter((name) => !this.tags.has(name)) ?? this.egos;
     const team = summary.robots?.length === 0 ? "tags among beacons"
       : [counted(driven.length, "robot"), counted(this.tags.size, "tag")].filter(Boolean).join(" and ");
-    $("about").textContent = [team, driven.length ? counted(beacons.length, "beacon") : "", this.clock.dateAt(0), duration, `${summary.ticks} updates`, sensors, `${summary.initial} initial poses`].filter(Boolean).join(" · ");
+    const startsInWorld = summary.initial === "unknown" && Object.keys(this.data.world_shares).length > 0;
+    const start = startsInWorld ? "initial poses from fixes or ranges" : `${summary.initial} initial poses`;
+    $("about").textContent = [team, driven.length ? counted(beacons.length, "beacon") : "", this.clock.dateAt(0), duration, `${summary.ticks} updates`, sensors, start].filter(Boolean).join(" · ");
     showFigures(summary, this.data.world_shares, this.data.is_world_first);
     showWarnings(this.data.warnings);
     $("world-section").hidden = !Object.keys(this.data.world_shares).length;
