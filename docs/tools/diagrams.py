@@ -124,7 +124,7 @@ def stages(path: Path) -> None:
     captions = (
         "Which robots measured\neach other, and moved?",
         "Each range gives\ncandidate poses.",
-        "One fits all data, and\ngoes to the tracker.",
+        "The one that fits all data\ngoes to the tracker.",
     )
     with picture(path, 7.2, 2.9) as figure:
         figure.set_layout_engine("constrained", rect=(0, 0, 1, 0.95))
