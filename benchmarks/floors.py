@@ -42,17 +42,23 @@ def measure(options: Options) -> str:
     """Return the table, in which each cell compares the same teams without and with the map."""
     seeds = options.reserved_seeds(TEAMS)
     results: dict[str, list[tuple[WorldPoses, WorldPoses]]] = defaultdict(list)
-    with TemporaryDirectory() as folder:
-        write_map(map_racks(WAREHOUSE), Path(folder))
-        sites = [TEAM, replace(TEAM, walls="heavy"), replace(TEAM, floor=str(Path(folder, MAP_FILE)))]
-        for seed in seeds:
-            for case, without_map, with_map in _run_cases(options.scenario(sites[seed % len(sites)], seed)):
-                results[case].append((without_map, with_map))
+    for scenario in draw_teams(options, seeds):
+        for case, without_map, with_map in _run_cases(scenario):
+            results[case].append((without_map, with_map))
     rows = []
     for case, pairs in results.items():
         before, after = (_summarize(teams) for teams in zip(*pairs, strict=True))
         rows.append([case, *(f"{a} → {b}" for a, b in zip(before, after, strict=True))])
     return f"{table(('Case', *COLUMNS), rows)}\n\n{describe_seeds(seeds)}"
+
+
+def draw_teams(options: Options, seeds: range) -> Iterator[Scenario]:
+    """Yield a team for each seed, on three floors in turn. The warehouse's map is deleted when the iteration ends."""
+    with TemporaryDirectory() as folder:
+        write_map(map_racks(WAREHOUSE), Path(folder))
+        sites = [TEAM, replace(TEAM, walls="heavy"), replace(TEAM, floor=str(Path(folder, MAP_FILE)))]
+        for seed in seeds:
+            yield options.scenario(sites[seed % len(sites)], seed)
 
 
 def _run_cases(scenario: Scenario) -> Iterator[tuple[str, WorldPoses, WorldPoses]]:

@@ -43,6 +43,7 @@ from benchmarks import (
     tags,
     teams,
     whole_teams,
+    wrong_frames,
 )
 from benchmarks.options import Options
 from benchmarks.safeguards import worth
@@ -72,6 +73,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "fixes": fixes.measure,
     "site_maps": site_maps.measure,
     "floors": floors.measure,
+    "wrong_frames": wrong_frames.measure,
     "floor_speed": floor_speed.measure,
     "day": day.measure,
     "tags": tags.measure,

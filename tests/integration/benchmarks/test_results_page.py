@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from benchmarks import faults, results, summary
+from benchmarks import faults, results, summary, wrong_frames
 from benchmarks.scoring import score
 from benchmarks.tables import median_with_interval, read_table, table
 
@@ -131,6 +131,20 @@ def test_a_short_shift_gives_world_poses(page: Path, section: str) -> None:
     results.main(["--page", str(page), "--only", section, "--seeds", "1", "--seconds", "60"])
     first_row = page.read_text().split(f"<!-- begin generated: {section} -->")[1].strip().splitlines()[2]
     assert float(first_row.split("|")[2]) > 50.0
+
+
+def test_the_time_until_a_stop_is_that_of_the_stopped_teams() -> None:
+    teams = [wrong_frames.Outcome(True, 40.0, 0.1), wrong_frames.Outcome(True, inf, 0.9)]
+    assert wrong_frames.summarize(teams) == ["2 of 2", "1 of 2", "40.0", "50"]
+    assert wrong_frames.summarize([wrong_frames.Outcome(False, inf, 1.0)]) == ["0 of 1", "0 of 1", "–", "100"]
+
+
+@pytest.mark.slow
+def test_a_short_run_stops_no_team_with_right_fixes(page: Path) -> None:
+    results.main(["--page", str(page), "--only", "wrong_frames", "--seeds", "1", "--seconds", "20"])
+    right = read_table(results.read_section(page, "wrong_frames"))["0.0"]
+    assert right["Teams stopped"] == "0 of 1"
+    assert float(right["Usable (%)"]) > 0
 
 
 @pytest.mark.long
