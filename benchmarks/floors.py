@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from copy import copy
 from dataclasses import replace
 from pathlib import Path
@@ -42,9 +43,10 @@ def measure(options: Options) -> str:
     """Return the table, in which each cell compares the same teams without and with the map."""
     seeds = options.reserved_seeds(TEAMS)
     results: dict[str, list[tuple[WorldPoses, WorldPoses]]] = defaultdict(list)
-    for scenario in draw_teams(options, seeds):
-        for case, without_map, with_map in _run_cases(scenario):
-            results[case].append((without_map, with_map))
+    with draw_teams(options, seeds) as scenarios:
+        for scenario in scenarios:
+            for case, without_map, with_map in _run_cases(scenario):
+                results[case].append((without_map, with_map))
     rows = []
     for case, pairs in results.items():
         before, after = (_summarize(teams) for teams in zip(*pairs, strict=True))
@@ -52,13 +54,13 @@ def measure(options: Options) -> str:
     return f"{table(('Case', *COLUMNS), rows)}\n\n{describe_seeds(seeds)}"
 
 
-def draw_teams(options: Options, seeds: range) -> Iterator[Scenario]:
-    """Yield a team for each seed, on three floors in turn. The warehouse's map is deleted when the iteration ends."""
+@contextmanager
+def draw_teams(options: Options, seeds: range) -> Iterator[list[Scenario]]:
+    """Provide a team for each seed, on three floors in turn. The warehouse's map file is deleted on exit."""
     with TemporaryDirectory() as folder:
         write_map(map_racks(WAREHOUSE), Path(folder))
         sites = [TEAM, replace(TEAM, walls="heavy"), replace(TEAM, floor=str(Path(folder, MAP_FILE)))]
-        for seed in seeds:
-            yield options.scenario(sites[seed % len(sites)], seed)
+        yield [options.scenario(sites[seed % len(sites)], seed) for seed in seeds]
 
 
 def _run_cases(scenario: Scenario) -> Iterator[tuple[str, WorldPoses, WorldPoses]]:

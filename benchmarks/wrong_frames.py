@@ -36,10 +36,12 @@ def measure(options: Options) -> str:
     """Return the table, in which each row shifts the fixes of the same teams."""
     seeds = options.reserved_seeds(TEAMS)
     outcomes: dict[float, list[Outcome]] = {shift_m: [] for shift_m in SHIFTS_M}
-    for scenario in draw_teams(options, seeds):
-        log = simulate(scenario)
-        for shift_m in SHIFTS_M:
-            outcomes[shift_m].append(follow_verdicts(shift_fixes(log, scenario, shift_m)))
+    with draw_teams(options, seeds) as scenarios:
+        for scenario in scenarios:
+            log = simulate(scenario)
+            for shift_m in SHIFTS_M:
+                shifted = shift_fixes(log, scenario, shift_m)
+                outcomes[shift_m].append(follow_verdicts(shifted))
     rows = ([number(shift_m, 1), *summarize(teams)] for shift_m, teams in outcomes.items())
     return f"{table(COLUMNS, rows)}\n\n{describe_seeds(seeds)}"
 
