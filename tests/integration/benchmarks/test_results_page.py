@@ -140,11 +140,12 @@ def test_the_time_until_a_stop_is_that_of_the_stopped_teams() -> None:
 
 
 @pytest.mark.slow
-def test_a_short_run_stops_no_team_with_right_fixes(page: Path) -> None:
-    results.main(["--page", str(page), "--only", "wrong_frames", "--seeds", "1", "--seconds", "20"])
-    right = read_table(results.read_section(page, "wrong_frames"))["0.0"]
-    assert right["Teams stopped"] == "0 of 1"
-    assert float(right["Usable (%)"]) > 0
+def test_a_short_run_stops_teams_with_a_large_shift_but_none_with_right_fixes(page: Path) -> None:
+    results.main(["--page", str(page), "--only", "wrong_frames", "--seeds", "3", "--seconds", "60"])
+    rows = read_table(results.read_section(page, "wrong_frames"))
+    assert rows["0.0"]["Teams stopped"] == "0 of 3"
+    assert rows["3.0"]["Teams stopped"] != "0 of 3"
+    assert float(rows["3.0"]["Usable (%)"]) < float(rows["0.0"]["Usable (%)"])
 
 
 @pytest.mark.long
