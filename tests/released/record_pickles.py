@@ -2,7 +2,8 @@
 
     python tests/released/record_pickles.py tests/released/NAME
 
-``pickles.json`` holds, for each class, the compressed pickle and the values that the instance had.
+``pickles.json`` holds, for each class, the compressed pickle and the values that the instance had. ``ticks.json`` holds
+those of ticks with events, whose classes are not public.
 """
 
 from __future__ import annotations
@@ -11,11 +12,13 @@ import base64
 import dataclasses
 import json
 import pickle
+import pkgutil
 import sys
 import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -97,12 +100,33 @@ def instances() -> Iterator[Any]:
         yield dgorl.simulate(scenario)
 
 
+def ticks() -> Iterator[Any]:
+    """Yield a replay's first tick with events, and one with an event for each member of the estimator's enums."""
+    log = dgorl.simulate(dgorl.Scenario(robots=2, area=8.0, steps=40, sensors=("range",)))
+    replayed = next(tick for tick in dgorl.localize(log, initial="known") if tick.events)
+    yield replayed
+    members: list[Enum] = []
+    for module in pkgutil.walk_packages(import_module("dgorl.estimator").__path__, "dgorl.estimator."):
+        with suppress(dgorl.MissingExtraError):
+            for kind in vars(import_module(module.name)).values():
+                if isinstance(kind, type) and issubclass(kind, Enum) and kind.__module__ == module.name:
+                    members += kind
+    events = tuple(dataclasses.replace(replayed.events[0], cause=member) for member in members)
+    exchanges = (import_module("dgorl.replay").Exchange(2, 3, 100.0, 0.1, 0.2),)
+    yield dgorl.Tick(1.5, {}, {}, exchanges, events)
+
+
+def stored_form(instance: Any) -> dict[str, Any]:
+    data = base64.b64encode(zlib.compress(pickle.dumps(instance), 9)).decode()
+    return {"pickle": data, "values": plain(instance)}
+
+
 def main(folder: Path) -> None:
+    (folder / "ticks.json").write_text(json.dumps([stored_form(tick) for tick in ticks()]) + "\n")
     found = {}
     for instance in instances():
         with suppress(TypeError, AttributeError, pickle.PicklingError):  # The first release pickled no mappings.
-            data = base64.b64encode(zlib.compress(pickle.dumps(instance), 9)).decode()
-            found[type(instance).__name__] = {"pickle": data, "values": plain(instance)}
+            found[type(instance).__name__] = stored_form(instance)
     found.pop("NoneType", None)
     (folder / "pickles.json").write_text(json.dumps(found) + "\n")
     public = {name for name in dgorl.__all__ if isinstance(getattr(dgorl, name), type)}

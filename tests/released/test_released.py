@@ -38,9 +38,10 @@ from tests.support.live.bench import Bench
 
 RELEASES = (
     *("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6"),
-    *("54e75ec", "e2f85ca", "4ab4ca2", "b01f8d2", "8a368fb9"),
+    *("54e75ec", "e2f85ca", "4ab4ca2", "b01f8d2", "8a368fb9", "4affc804"),
 )
 PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
+TICKS = sorted(Path(__file__).parent.glob("*/ticks.json"))
 
 DOCUMENTED = {
     "": "Priors Motion Radio Ranging Bearings StatusLimits Limits chain draw localize open simulate Scenario "
@@ -167,6 +168,14 @@ def test_pickles_load_with_all_their_values_and_all_present_fields(path: Path) -
         assert len(list(dgorl.localize(loaded["Log"], loaded["Configuration"])))
     if "ClosedLoop" in loaded:
         assert len(list(loaded["ClosedLoop"].run(lambda _: (0.0, 0.0), 0.5))) == 0.5 * loaded["ClosedLoop"].rate
+
+
+@pytest.mark.parametrize("path", TICKS, ids=lambda path: path.parent.name)
+def test_pickled_ticks_load_with_all_their_events(path: Path) -> None:
+    for stored in json.loads(path.read_text()):
+        tick = pickle.loads(zlib.decompress(base64.b64decode(stored["pickle"])))
+        assert tick.events
+        assert contains(plain(tick), stored["values"])
 
 
 def test_the_pickles_of_0_8_get_the_defaults_of_later_fields() -> None:
