@@ -286,7 +286,9 @@ class Team:
             return view_from_world(self._among(state.members), state, now)
         view = RobotView(self._among(state.members), state, robot, now)
         estimate = view.estimate()
-        if (own := current_segment(self.history.view, robot, now)) is None or is_missing(own, now):
+        own = current_segment(self.history.view, robot, now)
+        is_odometry_missing = own is None or is_missing(own, now)
+        if is_odometry_missing:
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         if locate := prepare_world_position(self._among(state.members), state, estimate):
             estimate = defer(estimate, world_position=locate)
@@ -295,7 +297,7 @@ class Team:
             return located
         world = estimate.peers.get(WORLD)
         jumps = self.frame.count_jumps(self.history.view, state, estimate)
-        testimony = view.testimony
+        testimony = view.testimony._replace(is_odometry_missing=is_odometry_missing)
         candidates = prepare_candidates(self.history.view, state.candidates, state.parameters, robot, now)
         return defer(
             changed(located),

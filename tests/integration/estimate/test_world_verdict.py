@@ -6,7 +6,7 @@ from math import pi
 import numpy as np
 import pytest
 
-from dgorl import Fix, Range, TeamFrameStatus, Witness, WorldStatus, localize, se2
+from dgorl import Fix, Localizer, Odometry, Range, TeamFrameStatus, Witness, WorldStatus, localize, se2
 from dgorl.errors import Undetermined
 from dgorl.estimator.admission.admit import Origin
 from dgorl.estimator.events import EventKind
@@ -273,3 +273,15 @@ def test_the_world_returns_among_surveyed_anchors_after_a_numerical_failure(monk
 def test_the_manual_lists_every_status_and_witness():
     page = (ROOT / "docs/reference/world-verdict.md").read_text("utf-8")
     assert [each for each in (*WorldStatus, *Witness) if f"`{each}`" not in page] == []
+
+
+def test_a_verdict_names_the_odometry_if_its_absence_stops_the_robot():
+    localizer = Localizer("r1")
+    for k in range(20):
+        localizer.add(Odometry("r1", k / 2, (k + 1) / 2, 0.4, 0.0))
+        localizer.add(Fix("r1", k / 2, 0.2 * k, 0.0, 0.0, 0.1, 0.05))
+    assert localizer.update(10.0).world_verdict.status is WorldStatus.USABLE
+    for now in (13.0, 40.0):
+        verdict = localizer.update(now).world_verdict
+        assert verdict.status is not WorldStatus.USABLE
+        assert verdict.reason == "the odometry of r1 does not reach the estimator"

@@ -172,18 +172,26 @@ _WORLD_TEXTS: Mapping[WorldStatus, tuple[str, str]] = {
     WorldStatus.CARRIED: ("{robot} is carried", "call `moved` once it has been put down"),
     WorldStatus.MOVED: ("{robot} was moved", _SET_POSE),
 }
+CAUSED_BY_MISSING_ODOMETRY = (WorldStatus.NO_POSE, WorldStatus.NO_HEADING)
+"""The statuses that a robot also gets while its odometry is missing."""
+_MISSING_ODOMETRY = (
+    "the odometry of {robot} does not reach the estimator",
+    "check its odometry source, its CPU load, and that the disk of its journal is not full",
+)
 
 
-def explain_world_status(status: WorldStatus, robot: str) -> tuple[str, str]:
+def explain_world_status(status: WorldStatus, robot: str, *, is_odometry_missing: bool = False) -> tuple[str, str]:
     """Return why a robot must not drive on its world pose, and the advice to the operator."""
-    reason, remedy = _WORLD_TEXTS[status]
+    reason, remedy = _MISSING_ODOMETRY if is_odometry_missing else _WORLD_TEXTS[status]
     return reason.format(robot=robot), remedy.format(robot=robot)
 
 
 def explain_stop(status: WorldStatus, robot: str) -> tuple[str, str]:
-    """Return the same texts for an observer, who does not know whose fixes are disputed."""
+    """Return the same texts for an observer, who knows neither whose fixes are disputed nor if odometry is late."""
     culprit = "a robot" if status is WorldStatus.FIX_DISPUTED else robot
     reason, remedy = explain_world_status(status, culprit)
+    if status in CAUSED_BY_MISSING_ODOMETRY:
+        remedy = f"if its odometry arrives, {remedy}"
     return f"{robot} must not drive on its world pose, because {reason}", remedy
 
 

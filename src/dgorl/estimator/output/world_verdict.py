@@ -20,7 +20,7 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.output.chain import Step
-from dgorl.estimator.output.reasons import Reason, because, explain_world_status
+from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, Reason, because, explain_world_status
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
@@ -45,6 +45,7 @@ class Testimony(NamedTuple):
     """The robot whose fixes or pose have to be checked."""
     support: Mapping[Witness, float] = MappingProxyType({})
     objections: tuple[Witness, ...] = ()
+    is_odometry_missing: bool = False
 
     @property
     def reason(self) -> Reason | None:
@@ -110,18 +111,16 @@ def conclude_verdict(
         status = WorldStatus.NO_POSE
     elif pose is not None and status is WorldStatus.USABLE and not has_heading(pose.covariance):
         status = WorldStatus.NO_HEADING
+    is_odometry_to_blame = testimony.is_odometry_missing and status in CAUSED_BY_MISSING_ODOMETRY
+    texts = explain_world_status(status, testimony.culprit, is_odometry_missing=is_odometry_to_blame)
     if status in _WITHOUT_POSE:
-        verdict = verdict_without_pose(status, testimony.culprit, jumps, testimony.objections)
-        return defer(verdict, candidates=find_candidates)
-    texts = explain_world_status(status, testimony.culprit)
+        return defer(WorldVerdict(status, None, jumps, {}, testimony.objections, *texts), candidates=find_candidates)
     return WorldVerdict(status, pose, jumps, dict(testimony.support), testimony.objections, *texts)
 
 
-def verdict_without_pose(
-    status: WorldStatus, robot: str, jumps: int, objections: tuple[Witness, ...] = ()
-) -> WorldVerdict:
+def verdict_without_pose(status: WorldStatus, robot: str, jumps: int) -> WorldVerdict:
     """Return the verdict on a robot that has no world pose."""
-    return WorldVerdict(status, None, jumps, {}, objections, *explain_world_status(status, robot))
+    return WorldVerdict(status, None, jumps, {}, (), *explain_world_status(status, robot))
 
 
 def _find_best_pose(team_pose: TeamPose | None, world: PeerEstimate | None, jumps: int) -> TeamPose | None:
