@@ -1,7 +1,7 @@
 """Compares the twists of an odometry source with its poses, and chooses the form that is right.
 
 The form is changed only for a known defect: poses that are missing or that jump, and twists that are missing, have no
-sign or are in the fixed frame. Any other disagreement is only reported.
+sign or are in the fixed frame. ``twist_doubt`` covers any other disagreement about a turn.
 """
 
 from __future__ import annotations
@@ -56,6 +56,11 @@ class Defect(Enum):
         "give continuous odometry, such as that of the frame `odom`, or set `use: twists` in a map",
         Form.TWISTS,
     )
+    OTHER_AXIS = (
+        "has poses that roll or pitch while its twists turn",
+        "check that the driver writes the quaternion in the order x, y, z, w",
+        Form.TWISTS,
+    )
     NO_TWISTS = "has twists of zero while its poses change", "fill in the speed and the turn rate", Form.POSES
     UNSIGNED = "has a positive speed while its poses move backward", "give the speed with its sign", Form.POSES
     FIXED_FRAME = "has twists in the fixed frame of its poses", "give the twists in the robot's body frame", Form.POSES
@@ -64,6 +69,11 @@ class Defect(Enum):
         "check the units and signs of both, and remove the wrong one",
         None,
     )
+
+    def fault(self, robot: str, since: float, used: Form) -> SensorFault:
+        """Return the fault of a robot whose odometry has had this defect from ``since`` seconds on."""
+        symptom, advice, _ = self.value
+        return SensorFault(robot, "odometry", since, symptom, f"its {used} are used", advice)
 
 
 class Step(NamedTuple):
@@ -131,12 +141,17 @@ class FormCheck:
         """Whether the poses have agreed with the twists, and have never jumped."""
         return self.trusts_twists and self._found is None and not self._corrections
 
+    @property
+    def has_known_defect(self) -> bool:
+        """Whether it is settled which form is wrong."""
+        return self._found is not None and self._found[0] is not Defect.UNEXPLAINED
+
     def faults(self, robot: str) -> list[SensorFault]:
         """Return the defect that changed the form, or that may affect the form in use."""
         if self._found is None or (self.form is self._first and self._found[0] is not Defect.UNEXPLAINED):
             return []
-        (symptom, advice, _), since = self._found[0].value, self._found[1]
-        return [SensorFault(robot, "odometry", since, symptom, f"its {self.form} are used", advice)]
+        defect, since = self._found
+        return [defect.fault(robot, since, self.form)]
 
     def watch_poses(self, stamp: float, duration: float, pose: Sequence[float] | None, twist: Sequence[float]) -> None:
         """Take each sample, to find a position or a heading that is never filled in."""

@@ -2,7 +2,7 @@
 
 A disagreement does not show which sensor is wrong. A gyro at half of its scale looks like skid steering, and an
 upside-down one like swapped encoders. The ranges therefore decide (``witness``). Until they do, a gyro that has been
-right stays in use, and any other gets the likeliest explanation.
+right stays in use, any other gets the likeliest explanation, and ``gyro_doubt`` widens the heading's σ.
 
 The wheels of a stalled robot turn while its gyro rests. A resting gyro that has measured turns before, and still
 shows noise, is therefore discarded only if the ranges also rule out standing still.
@@ -25,6 +25,7 @@ from msgspec.structs import replace as revise
 from numpy.typing import NDArray
 
 from dgorl.configuration import Motion
+from dgorl.sensing.disagreement import WIDENED
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.trajectory import Trajectory
 from dgorl.sensing.witness import TeamData, log_misfits
@@ -110,6 +111,7 @@ class Window(Struct, frozen=True):
     ``chord`` is the displacement along the mean heading as x + iy in meters. ``wheels`` is the turn that the odometry
     reported, and ``used`` the one that was passed on. ``gyro`` is the turn in the gyro's own unit, or None if it
     missed a part of the window. Without the gyro, the wheels' turn is multiplied by ``presumed_scale``.
+    ``peak_rate`` is the gyro's fastest in rad/s, and ``stated_variance`` is the odometry's for its turn.
     """
 
     start: float
@@ -119,13 +121,18 @@ class Window(Struct, frozen=True):
     gyro: float | None
     used: float
     presumed_scale: float = 1.0
+    peak_rate: float = 0.0
+    stated_variance: float = 0.0
 
     def joined(self, later: Window) -> Window:
         """Return the motion of this window and the next one together."""
         gyro = None if self.gyro is None or later.gyro is None else self.gyro + later.gyro
         chord = self.chord + later.chord
         wheels = self.wheels + later.wheels
-        return Window(self.start, later.end, chord, wheels, gyro, self.used + later.used, self.presumed_scale)
+        used = self.used + later.used
+        peak_rate = max(self.peak_rate, later.peak_rate)
+        variance = self.stated_variance + later.stated_variance
+        return Window(self.start, later.end, chord, wheels, gyro, used, self.presumed_scale, peak_rate, variance)
 
     def shows_scale(self, least_rad: float) -> bool:
         """Return whether the gyro has measured a real turn of the wheels by more than an angle, without sliding."""
@@ -157,7 +164,7 @@ class GyroCheck(NamedTuple):
     """When the present disagreement began, and when it was noticed."""
     asked_at: float = -inf
     is_witnessed: bool = False
-    """Whether the ranges made the present choice."""
+    """Whether the ranges have made or upheld the present choice."""
     windows: tuple[Window, ...] = ()
     has_turned: bool = False
     """Whether the gyro has ever measured a real turn while the wheels turned."""
@@ -211,8 +218,9 @@ class GyroCheck(NamedTuple):
         windows = [w for w in self.windows if w.start >= first]
         standing = [revise(w, chord=0j) if w.end <= last else w for w in windows]
         check = self._replace(asked_at=self.windows[-1].end)
-        if not check._ask(robot, context, [standing, windows, [w.at_scale(0.0) for w in windows]])[1][:2].all():
-            return check
+        is_beaten = check._ask(robot, context, [standing, windows, [w.at_scale(0.0) for w in windows]])[1]
+        if not is_beaten[:2].all():
+            return check._replace(is_witnessed=True) if is_beaten[2] else check
         return check._choosing(0.0, first)._replace(ratio=0.0, settled=0.0, disputed=None, is_witnessed=True)
 
     def _may_ask(self, context: Context) -> bool:
@@ -296,7 +304,7 @@ class GyroCheck(NamedTuple):
         if self.is_witnessed:
             action = "the ranges fit the gyro, so its turns are used"
             return SensorFault(robot, "odometry", since, "turns in the opposite direction to the gyro", action, wheels)
-        action = "the ranges do not show which is right, so the gyro is used and the robot's path may be mirrored"
+        action = f"the ranges do not show which is right, so {WIDENED}"
         advice = f"drive a left turn, in which both must be positive; if the odometry is not, {wheels}"
         return SensorFault(robot, "gyro", since, "turns in the opposite direction to the odometry", action, advice)
 

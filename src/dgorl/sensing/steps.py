@@ -17,9 +17,10 @@ from dgorl import se2
 from dgorl.measurements import LONGEST, Displacement, Movement, Odometry
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.forms import Form, FormCheck, Step
+from dgorl.sensing.forms import Defect, Form, FormCheck, Step
 from dgorl.sensing.measurement_arrays import odometry_from_columns
 from dgorl.sensing.screening import PoseScreen, PoseVerdict
+from dgorl.sensing.twist_doubt import TwistDoubt
 
 MAX_TWIST_HOLD_S = 1.1
 """A twist applies until the next one if that follows within this many seconds."""
@@ -90,6 +91,7 @@ class Source:
 
     ``form`` is used at first, and for good if ``is_fixed``. ``lever_arm`` is the position of the reported frame on the
     robot, as x + iy in meters. ``has_jitter`` asks for summed steps at any rate, for timestamps given on arrival.
+    ``defect`` is the reason for a fixed form, if the reader has found one.
     """
 
     robot: str
@@ -97,6 +99,7 @@ class Source:
     is_fixed: bool = False
     lever_arm: complex = 0j
     has_jitter: bool = False
+    defect: Defect | None = None
 
 
 class OdometryStream:
@@ -112,6 +115,7 @@ class OdometryStream:
         self.frozen: list[tuple[float, float]] = []
         self._source, self._skipped, self._period = source, skipped, Period(period)
         self._screen = PoseScreen()
+        self._doubt = TwistDoubt()
         self._last: Sample | None = None
         self._last_posed: Sample | None = None
         self._before: deque[Step] = deque(maxlen=_LIMITS.intervals)
@@ -121,11 +125,15 @@ class OdometryStream:
         """The end of the last jump, and the distance in meters that a jump directly after it may still make up."""
         self._sum: tuple[float, float, complex, float] | None = None
         self._until = -inf
+        self._first_stamp = inf
 
     @property
     def faults(self) -> list[SensorFault]:
         """What the comparison of the twists with the poses has found."""
-        return self.forms.faults(self._source.robot)
+        source = self._source
+        if source.defect is not None:
+            return [source.defect.fault(source.robot, self._first_stamp, source.form)]
+        return self.forms.faults(source.robot) or self._doubt.faults(source.robot)
 
     def add(self, sample: Sample) -> list[Movement]:
         """Return the odometry that a sample completes. Raises MeasurementError for impossible values."""
@@ -136,6 +144,7 @@ class OdometryStream:
                 return found
             self._period.add(sample.stamp - last.stamp)
         self._last = sample
+        self._first_stamp = min(self._first_stamp, sample.stamp)
         if last is not None and last.twist is not None and self.forms.form is Form.TWISTS:
             found += self._held_twist(last.twist, last.stamp, sample.stamp)
         if self._source.is_fixed and self._source.form is Form.TWISTS:
@@ -154,7 +163,7 @@ class OdometryStream:
                 self._held = step
             else:
                 found += self._accept(step)
-        return found
+        return self._doubt.widen(found)
 
     def finish(self, following: Step | None = None) -> list[Movement]:
         """Decide about a step that waits, and return it unless it is a jump. Call this after the last sample."""
@@ -252,6 +261,8 @@ class OdometryStream:
         is_used = self.forms.form is Form.POSES
         if is_compared:
             self.forms.compare(step)
+        if is_compared and not self.forms.has_known_defect:
+            self._doubt.compare(step)
         return self._summed(step.start, step.end, step.chord, step.turn) if is_used else []
 
     def _break(self, start: float, reason: str) -> list[Movement]:

@@ -24,7 +24,7 @@ from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Measurement, Movement, known_at
-from dgorl.sensing.gyro_check import Context, GyroCheck, Window
+from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
 from tests.support.curves import ROBOTS, TIMES, Change, after, measurements, motion
 from tests.support.live.virtual_team import VirtualTeam
 
@@ -133,7 +133,10 @@ def test_a_good_gyro_is_kept_while_the_wheels_of_a_stalled_robot_turn(seconds: f
     scenario = dgorl.Scenario(robots=3, area=14.0, steps=100, sensors=("range",), gyro=True, parked=1.0)
     log = dgorl.simulate(replace(scenario, odometry_type="differential", stall=f"r2@12:{seconds}"))
     found = tuple(m for m in log.measurements if has_ranges or not isinstance(m, dgorl.Range))
-    assert (checked(found).measurements, checked(found).faults) == (found, ())
+    assert checked(found).measurements == found
+    # Without ranges, nothing tells a long stall from a dead gyro, so the disagreement is reported.
+    is_unsettled = seconds > CHECK.patience_s and not has_ranges
+    assert ["have disagreed about a turn" in fault.what for fault in checked(found).faults] == [True] * is_unsettled
 
 
 def test_a_collision_in_the_first_turn_is_not_taken_for_another_full_scale() -> None:
@@ -175,6 +178,8 @@ def test_without_ranges_a_wrong_sign_is_blamed_on_neither_sensor() -> None:
 
 def test_a_large_bias_is_measured_at_a_long_standstill() -> None:
     fusion = GyroFusion()
+    fusion.add(YawRate("r1", -0.1, 0.2))
+    fusion.fuse(Odometry("r1", -0.1, 0.0, 0.5, 0.0))  # A bias at the very first sample at rest would not wait.
     for k in range(40):
         fusion.add(YawRate("r1", k / 10, 0.2 + NOISE[k]))
         fusion.fuse(Odometry("r1", k / 10, (k + 1) / 10, 0.0, 0.0))

@@ -23,8 +23,10 @@ from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
+from dgorl.sensing.disagreement import DISAGREEMENT, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
+from dgorl.sensing.gyro_doubt import FASTEST_LOST_RATE, GyroDoubt, disagreement_fault
 from dgorl.sensing.rest import is_parked
 from dgorl.sensing.stuck_gyro import GyroRun
 from dgorl.sensing.witness import TeamData
@@ -44,13 +46,14 @@ class GyroModel:
     """A sample holds until the next one, but at most this long. A longer silence is a dropout."""
     stationary_speed: float = 1e-3
     """The bias is measured only below this speed in m/s, because a slow turn would pass for a bias."""
+    creep_rate: float = 0.03
+    """Odometry that takes its heading from an IMU creeps by less than this many rad/s while its wheels stand."""
     least_turning: float = 0.5
     """In a gyro dropout, wheel turns are rescaled to match the gyro once it has measured this much turning, in rad."""
     stationary_sigmas: float = 4.0
     """At a reported standstill, a yaw rate this many σ from the bias is a real rotation, such as coasting."""
     coasting_s: float = 2.0
-    largest_bias: float = 0.35
-    """A rate that lasts longer than ``coasting_s`` at standstill is a bias after all, of at most this many rad/s."""
+    """A slow rate that lasts longer at standstill is taken for a new bias. So is any rate at the gyro's start."""
     steady_share: float = 0.25
     """It replaces a measured bias only if it varies by less than this share, which a turn by hand rarely does."""
     longest_rotation_s: float = 60.0
@@ -63,10 +66,10 @@ class GyroModel:
     """A new epoch within this much driving after such a rotation shows that the robot was turned by hand."""
     restart_bias: float = 0.005
     """Standard deviation of the change of the bias over a restart of the robot's software, in rad/s."""
-    least_doubt: float = 0.2
     longest_doubt_s: float = 4.0
-    """If a correction shows that the heading is ``least_doubt`` radians off, the step states that uncertainty. If it
-    was for longer than ``longest_doubt_s``, the path has the wrong shape, and a new epoch begins.
+    """If a correction shows that the heading was off for longer, the path has the wrong shape, and a new epoch begins.
+
+    Otherwise the step states that error as its uncertainty.
     """
     impossible_rate: float = 5.0
     """A rate of this many times the robot's top turn rate is in a wrong unit, so the wheels are used."""
@@ -94,6 +97,8 @@ class Undisturbed(Struct, frozen=True):
     """For how long the robot has stood since that rotation was taken for a bias."""
     hidden_turn: float = 0.0
     """The turn in radians that the new bias has hidden in the present standstill, if it is none."""
+    was_measured: bool = True
+    """Whether ``bias`` was measured, so that it speaks against the new one."""
 
 
 class Rotation(Struct, frozen=True):
@@ -152,6 +157,9 @@ class GyroState(Struct, frozen=True):
     undisturbed: Undisturbed | None = None
     coasted_until: float = -inf
     """When the gyro last turned for a moment while the wheels stood."""
+    doubt: GyroDoubt = GyroDoubt()
+    hidden: Disagreement = Disagreement()
+    """The disagreement between the earlier bias, by which the robot turns, and the new one, by which it stands."""
 
     @property
     def reached(self) -> float:
@@ -177,7 +185,10 @@ class GyroState(Struct, frozen=True):
         if self.first == inf:
             return []
         stuck = None if self.stuck is None else self.stuck[1].fault(robot, self.stuck[0])
-        return [fault for fault in (self.check.fault(robot, self.first), stuck) if fault is not None]
+        found = [fault for fault in (self.check.fault(robot, self.first), stuck) if fault is not None]
+        if not found and self.doubt.since < inf:
+            return [disagreement_fault(robot, self.doubt.since)]
+        return found
 
 
 @dataclass(frozen=True)
@@ -281,6 +292,7 @@ def fuse_odometry(
         fused = Odometry(odometry.robot, start, end, odometry.v, rate, odometry.epoch, True)
     else:
         fused = _turned(odometry, rate * (end - start), _with_gyro_noise(odometry.covariance, end - start, rate))
+    fused, state = _cover_hidden_turn(fused, state)
     return _compare(odometry, fused, rate, state, context)
 
 
@@ -306,6 +318,13 @@ def _watch_for_repeats(
     return revise(state, run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
 
 
+def _wheels_stand(odometry: Movement) -> bool:
+    """Return whether odometry reports no travel, and no turn other than the creep of a heading from an IMU."""
+    duration = odometry.end - odometry.start
+    has_travel = abs(_chord(odometry)) >= GYRO.stationary_speed * duration
+    return not has_travel and abs(_turn(odometry)) < GYRO.creep_rate * duration
+
+
 def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool:
     """Return whether a mean yaw rate in rad/s, from which the bias is removed, may be that of a robot at rest."""
     return rate**2 <= GYRO.stationary_sigmas**2 * (bias_variance + GYRO.noise_density**2 / duration)
@@ -314,7 +333,7 @@ def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool
 def _revoke_false_bias(odometry: Movement, raw: float, state: GyroState) -> GyroState:
     """Return to the earlier bias if a rotation has passed for a new one, and has now ended. ``raw`` is in rad/s."""
     before = state.undisturbed
-    if before is None or not before.hidden_s or not is_parked(odometry, GYRO.stationary_speed):
+    if before is None or not before.hidden_s or not _wheels_stand(odometry):
         return state
     duration = odometry.end - odometry.start
     is_nearer = abs(raw - before.bias) < abs(raw - state.bias)
@@ -330,22 +349,26 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
     """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
     duration = odometry.end - odometry.start
     before = state.undisturbed
-    if not is_parked(odometry, GYRO.stationary_speed):
+    variance = state.variance + GYRO.noise_density**2 / duration
+    is_at_rest = _fits_standstill(rate, state.variance, duration)
+    if not _wheels_stand(odometry) or (not is_at_rest and _allows_turn(odometry, rate * duration)):
         if before is not None:
             before = revise(before, driven_s=before.driven_s + duration, hidden_turn=0.0)
             state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
         return revise(state, rotation=_NO_ROTATION) if state.rotation.seconds else state, rate
-    variance = state.variance + GYRO.noise_density**2 / duration
-    if _fits_standstill(rate, state.variance, duration):
+    if is_at_rest:
         if state.rotation.seconds:  # The wheels have missed that rotation, so it says nothing about their scale.
             state = revise(state, measured=max(state.measured - state.rotation.measured, 0.0), rotation=_NO_ROTATION)
         gain = state.variance / variance
         bias = state.bias + gain * rate
         rested_at = min(state.rested_at, odometry.end)
         return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at), 0.0
-    before = before or Undisturbed(state.bias, state.variance, state.measured, state.reported)
+    was_measured = state.rested_at < inf
+    before = before or Undisturbed(
+        state.bias, state.variance, state.measured, state.reported, was_measured=was_measured
+    )
     before = revise(before, driven_s=0.0)
-    if _is_new_bias(rate, state):
+    if odometry.start == state.first or _is_new_bias(rate, state):
         before = revise(before, hidden_s=before.hidden_s + duration, hidden_turn=before.hidden_turn + rate * duration)
         state = revise(state, bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0)
         return revise(state, undisturbed=before), 0.0
@@ -353,15 +376,35 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
     return revise(state, undisturbed=before, rotation=rotation), rate
 
 
+def _allows_turn(odometry: Movement, turn: float) -> bool:
+    """Return whether odometry without travel creeps, or states a σ that covers a turn in radians."""
+    return not is_parked(odometry, GYRO.stationary_speed) or turn**2 <= _heading_variance(odometry)
+
+
 def _is_new_bias(rate: float, state: GyroState) -> bool:
     """Return whether a rotation of ``rate`` rad/s at a reported standstill is taken for an error of the bias."""
-    if abs(state.bias + rate) >= GYRO.largest_bias:
+    if min(abs(rate), abs(state.bias + rate)) >= FASTEST_LOST_RATE:
         return False
     if state.rested_at == inf:
         return state.rotation.seconds >= GYRO.coasting_s
     # Odometry that has never reported a turn may not measure turns at all. A smaller bias is the likelier one anyway.
     is_plausible = state.reported != 0 or abs(state.bias + rate) < abs(state.bias)
     return is_plausible and state.rotation.steady_s >= GYRO.coasting_s
+
+
+def _cover_hidden_turn(fused: Movement, state: GyroState) -> tuple[Movement, GyroState]:
+    """Widen a step's heading by the turn that a new bias may have hidden."""
+    before = state.undisturbed
+    turn = before.hidden_turn if before is not None and before.was_measured else 0.0
+    if not turn and not state.hidden.difference:
+        return fused, state
+    seconds = fused.end - fused.start
+    hidden, variance = Disagreement(turn, state.hidden.seconds + seconds, state.hidden.covered).cover()
+    state = revise(state, hidden=hidden if turn else Disagreement())
+    if variance <= 0.0:
+        return fused, state
+    doubt = revise(state.doubt, since=min(state.doubt.since, fused.end - hidden.seconds))
+    return _widened(fused, variance), revise(state, doubt=doubt)
 
 
 def _catch_up(duration: float, rate: float, state: GyroState) -> tuple[GyroState, float]:
@@ -379,10 +422,12 @@ def _compare(
     """Pass one step to the comparison with the wheels, and apply a new scale of the gyro from the next step on."""
     check = state.check
     presumed = context.motion.angular_scale * _turn(odometry)
-    wheels = presumed / context.presumed_scale
+    is_creep = rate == 0.0 and _wheels_stand(odometry)
+    wheels = 0.0 if is_creep else presumed / context.presumed_scale
     gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
     used = presumed if fused is odometry else _turn(fused)
-    window = Window(odometry.start, odometry.end, _chord(odometry), wheels, gyro, used, context.presumed_scale)
+    motion = _chord(odometry), wheels, gyro, used, context.presumed_scale
+    window = Window(odometry.start, odometry.end, *motion, abs(rate or 0.0), _heading_variance(odometry))
     if window.start - state.reached > MAX_ODOMETRY_GAP_S:
         state = revise(state, check=(check := check._replace(windows=())))
     elif state.window is not None:
@@ -393,7 +438,10 @@ def _compare(
     if window.end - max(window.start, state.coasted_until) < CHECK.window_s - 1e-3:
         return fused, revise(state, window=window)
     new = check.after(window, odometry.robot, context, is_noisy=state.run.is_noisy)
-    state = revise(state, window=None, check=new)
+    doubt, variance = state.doubt.after(new)
+    state = revise(state, window=None, check=new, doubt=doubt)
+    if variance:
+        fused = _widened(fused, variance)
     if new.scale == check.scale:
         return fused, state
     scale = new.scale or state.scale
@@ -401,9 +449,11 @@ def _compare(
     state = revise(state, scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0, undisturbed=None)
     before = (*check.windows, window)[-len(new.windows) :]
     errors = list(map(abs, accumulate(a.used - b.used for a, b in zip(new.windows, before, strict=True))))
-    if CHECK.window_s * sum(error > GYRO.least_doubt for error in errors) > GYRO.longest_doubt_s:
+    if CHECK.window_s * sum(error > DISAGREEMENT.least_rad for error in errors) > GYRO.longest_doubt_s:
         return fused, revise(state, breaks=state.breaks + 1)
-    return _uncertain(odometry, used, min(errors[-1], pi)) if errors[-1] > GYRO.least_doubt else fused, state
+    if errors[-1] > DISAGREEMENT.least_rad:
+        return _uncertain(odometry, used, min(errors[-1], pi)), state
+    return fused, state
 
 
 def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) -> Covariance | None:
@@ -439,6 +489,18 @@ def _uncertain(odometry: Movement, turn: float, doubt: float = 0.0) -> Displacem
     heading += default.heading_per_radian**2 * abs(turn) + doubt**2
     position, heading = (max(variance, SMALLEST_SIGMA**2) for variance in (position, heading))
     return _turned(odometry, turn, (position, 0.0, 0.0, position, 0.0, heading))
+
+
+def _widened(fused: Movement, variance: float) -> Displacement:
+    """Return a fused step with ``variance`` rad² more in its heading."""
+    if isinstance(fused, Displacement) and fused.covariance is not None:
+        return replace(fused, covariance=(*fused.covariance[:5], fused.covariance[5] + variance))
+    return _uncertain(fused, _turn(fused), sqrt(variance))
+
+
+def _heading_variance(odometry: Movement) -> float:
+    """Return the variance in rad² that odometry states for its turn, or 0."""
+    return odometry.covariance[5] if isinstance(odometry, Displacement) and odometry.covariance else 0.0
 
 
 def _turned(odometry: Movement, turn: float, covariance: Covariance | None) -> Displacement:

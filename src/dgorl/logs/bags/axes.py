@@ -135,7 +135,7 @@ def projection_for(body: Body, rotations: Array) -> Projection:
     The axis that the robot turns about then gives the true vertical.
     """
     vertical = _nearest_axis(np.mean(rotations @ body.up, axis=0))
-    turned = _accumulated_rotation(rotations)
+    turned = accumulated_rotation(rotations)
     if len(turned) > 2:
         spread, axes = np.linalg.eigh(np.cov(turned.T))
         axis = axes[:, 2] * np.sign(axes[:, 2] @ vertical)
@@ -150,14 +150,14 @@ def _leaves_xy_plane(positions: Array, rotations: Array) -> bool:
 
     A drone that merely climbs and tilts gives False.
     """
-    turn, travel = np.ptp(_accumulated_rotation(rotations), axis=0), np.ptp(positions, axis=0)
+    turn, travel = np.ptp(accumulated_rotation(rotations), axis=0), np.ptp(positions, axis=0)
     k = int(np.argmax(turn[:2]))
     if turn[k] > max(LEAST_TURN_RAD, 2 * turn[2]) and travel[2] > max(LEAST_TRAVEL_M, 2 * travel[k]):
         return True
     return bool(travel[2] > max(6 * LEAST_TRAVEL_M, 5 * travel[:2].max()) and turn[2] < LEAST_TURN_RAD)
 
 
-def _accumulated_rotation(rotations: Array) -> Array:
+def accumulated_rotation(rotations: Array) -> Array:
     """Return the running sum (N, 3) of the small rotations between poses, about the axes of the fixed frame."""
     steps = rotations[1:] @ rotations[:-1].transpose(0, 2, 1)
     vectors = (steps[:, [2, 0, 1], [1, 2, 0]] - steps[:, [1, 2, 0], [2, 0, 1]]) / 2

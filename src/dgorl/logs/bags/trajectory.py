@@ -20,7 +20,7 @@ from dgorl.logs.bags.pose_messages import PoseSample
 from dgorl.logs.bags.stamps import seconds
 from dgorl.logs.bags.transforms import TransformTree, rotations_of
 from dgorl.se2 import Array
-from dgorl.sensing.forms import Form
+from dgorl.sensing.forms import Defect, Form
 from dgorl.sensing.steps import THINNED_S, Sample, Source
 
 _POSITION, _QUATERNION, _LINEAR, _ANGULAR = slice(0, 3), slice(3, 7), slice(7, 10), slice(10, 13)
@@ -41,7 +41,7 @@ class Geometry:
     """How the poses and twists of a source relate to the robot's base and to the ground plane.
 
     ``lever_arm`` is the position of the reported frame on the robot, as x + iy in meters. ``source`` includes what was
-    inferred, and ``notes`` tell the user about it.
+    inferred, and ``notes`` tell the user about it. ``defect`` says why the poses cannot be used, if they cannot.
     """
 
     source: PoseSource
@@ -49,11 +49,12 @@ class Geometry:
     projection: axes.Projection
     lever_arm: complex
     notes: tuple[str, ...]
+    defect: Defect | None = None
 
     def stream_source(self, robot: str, *, has_jitter: bool) -> Source:
         """Return the settings with which to turn the samples into odometry."""
         form = Form.TWISTS if self.source.v is not None else self.source.use
-        return Source(robot, Form(form or Form.POSES), form is not None, self.lever_arm, has_jitter)
+        return Source(robot, Form(form or Form.POSES), form is not None, self.lever_arm, has_jitter, self.defect)
 
     def samples(self, stamps: Stamps, rows: Array) -> Iterator[Sample]:
         """Yield the rows of a :class:`Trajectory` in the plane. The identity pose stays the origin."""
@@ -77,7 +78,8 @@ class Geometry:
     def is_like(self, other: Geometry) -> bool:
         """Return whether two geometries give the same odometry for practical purposes."""
         a, b = (np.array([*g.body, g.projection.first, g.projection.second]) for g in (self, other))
-        return bool(np.allclose(a, b, atol=0.02)) and cmath.isclose(self.lever_arm, other.lever_arm, abs_tol=0.005)
+        has_same_arm = cmath.isclose(self.lever_arm, other.lever_arm, abs_tol=0.005)
+        return bool(np.allclose(a, b, atol=0.02)) and has_same_arm and self.defect is other.defect
 
     def _planar(self, rows: Array) -> Array:
         return self.projection.planar_poses(rows[:, _POSITION], rotations_of(rows[:, _QUATERNION]))
@@ -149,9 +151,15 @@ class Trajectory:
 
     def geometry(self) -> Geometry:
         """Return the geometry from the topic map, TF, the frame names or the motion. Raises TrajectoryError."""
-        source, rows, notes, arm = self._source, self.in_time_order()[1], [], 0j
-        posed = rows[~np.isnan(rows[:, 0])]
+        source, notes, arm = self._source, [], 0j
+        stamps, rows = self.in_time_order()
+        is_posed = ~np.isnan(rows[:, 0])
+        posed = rows[is_posed]
         rotations = rotations_of(posed[:, _QUATERNION])
+        is_inferred = source.use != Form.POSES and not (source.axes or source.v)
+        if is_inferred and _rolls_instead_of_turning(stamps[is_posed], posed, rotations):
+            source = replace(source, use=str(Form.TWISTS), axes="flu")
+            return Geometry(source, axes.body_of("flu"), axes.REP_103, arm, (), Defect.OTHER_AXIS)
         mounting = None if source.axes or source.v else self._tree.mounting_of(self.frames[1])
         if mounting is not None:
             notes.append(f"{source.topic} describes {self.frames[1]}; TF was used to convert it to the base frame.")
@@ -204,6 +212,18 @@ def downsampled_indices(stamps: Stamps) -> list[int]:
         if not kept or stamp - times[kept[-1]] >= THINNED_S * 1e9:
             kept.append(k)
     return kept
+
+
+def _rolls_instead_of_turning(stamps: Stamps, rows: Array, rotations: Array) -> bool:
+    """Return whether poses on level ground rotate about a horizontal axis as far as their twists turn about z.
+
+    A quaternion whose components have another order does that. ``rotations`` (N, 3, 3) belong to the ``rows``.
+    """
+    if len(rows) < 2 or np.ptp(rows[:, _POSITION][:, 2]) > axes.LEAST_TRAVEL_M:
+        return False
+    by_twists = np.ptp(np.cumsum(np.nan_to_num(rows[:-1, _ANGULAR][:, 2]) * np.diff(stamps) * 1e-9))
+    by_poses = np.ptp(axes.accumulated_rotation(rotations), axis=0)
+    return bool(min(by_twists, 2 * by_poses[:2].max()) > max(axes.LEAST_TURN_RAD, 5 * by_poses[2]))
 
 
 def _find_repeated_period(positions: Array) -> tuple[int, int] | None:

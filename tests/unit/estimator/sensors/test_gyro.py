@@ -12,6 +12,7 @@ from dgorl.configuration import merge
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.measurements import known_at, start_priors
+from dgorl.sensing.rest import motion_of
 
 BIAS = 0.01
 
@@ -59,7 +60,7 @@ def test_a_turn_by_hand_is_reported_whole_and_leaves_the_bias_and_the_wheels_rat
     rates = [TURNS_BY_HAND[shape](k / 10) for k in range(10 * seconds)]
     fused = [drive(fusion, 6 + k / 10, 0.1, 0.0, 0.0, rate)[0] for k, rate in enumerate(rates)]
     fused += drive(fusion, 6 + seconds, 10, 0.0, 0.0, 0.0)
-    assert sum(each.omega for each in fused) / 10 == pytest.approx(sum(rates) / 10, abs=0.03)
+    assert sum(motion_of(each)[2] for each in fused) == pytest.approx(sum(rates) / 10, abs=0.03)
     assert (fused[-1].omega, fusion.state.bias) == pytest.approx((0.0, BIAS), abs=1e-3)
     dropout = drive(fusion, 16 + seconds, 2, 0.5, 0.4, 0.25, has_gyro=False)[-1]
     assert dropout.dtheta == pytest.approx(0.025, rel=0.1)
@@ -70,7 +71,7 @@ def test_a_false_bias_is_unlearned_however_long_it_has_lasted(has_driven):
     fusion = GyroFusion()
     drive(fusion, 0, 100, 0.0, 0.0, 0.2)  # The robot boots on a turntable.
     drive(fusion, 100, 20 * has_driven, 0.5, 0.0, 0.0)
-    assert drive(fusion, 100 + 20 * has_driven, 4, 0.0, 0.0, 0.0)[-1].omega == 0.0
+    assert motion_of(drive(fusion, 100 + 20 * has_driven, 4, 0.0, 0.0, 0.0)[-1])[2] == 0.0
     assert fusion.state.bias == pytest.approx(BIAS, abs=1e-3)
 
 

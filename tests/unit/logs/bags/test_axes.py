@@ -11,7 +11,17 @@ from scipy.spatial.transform import Rotation
 
 from dgorl import se2
 from dgorl.errors import LogError
-from tests.support.bags.team import assert_true_steps, odometry, pose, read, record, spatial, transform
+from tests.support.bags.team import (
+    SPEED,
+    TURN_RATE,
+    assert_true_steps,
+    odometry,
+    pose,
+    read,
+    record,
+    spatial,
+    transform,
+)
 
 NED, FRD = [[0, 1, 0], [1, 0, 0], [0, 0, -1]], np.diag([1, -1, -1])
 OPTICAL, LOAM = [[0, 0, 1], [-1, 0, 0], [0, -1, 0]], [[0, 0, 1], [1, 0, 0], [0, 1, 0]]
@@ -66,3 +76,15 @@ def test_ambiguous_ground_truth_is_reported_and_does_not_stop_the_run(tmp_path: 
     log = read(tmp_path, odometry(["ugv1"]) + truth)
     assert not log.truth
     assert "Set `axes`" in log.unread["/mocap/ugv1"]
+
+
+@pytest.mark.parametrize("shift", [1, -1])
+def test_a_quaternion_in_another_order_gives_way_to_the_twists(tmp_path: Path, shift: int) -> None:
+    def values(k: int) -> dict[str, float]:
+        fields = spatial(pose(k)) | {"twist.twist.linear.x": SPEED, "twist.twist.angular.z": TURN_RATE}
+        names = [f"pose.pose.orientation.{axis}" for axis in "xyzw"]
+        return fields | dict(zip(names, np.roll([fields[name] for name in names], shift), strict=True))
+
+    log = read(tmp_path, odometry(["ugv1"], values))
+    assert_true_steps(log)
+    assert ["poses that roll or pitch while its twists turn" in fault.what for fault in log.faults] == [True]
