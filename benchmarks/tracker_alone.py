@@ -12,10 +12,10 @@ import numpy as np
 import dgorl
 from benchmarks.scoring import log_losses
 from dgorl import _core, se2
-from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
-from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
+from dgorl.estimator.optimization.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.window import load_into_core
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.statistics import TrackerStatistics
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.view import MeasurementView

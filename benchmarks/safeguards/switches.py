@@ -7,7 +7,7 @@ from math import inf
 from typing import Any
 
 from benchmarks.safeguards.patches import Switch
-from dgorl.estimator.graph.propagation import TagState
+from dgorl.estimator.optimization.graph.propagation import TagState
 from dgorl.estimator.output.tags import estimate_tag
 from dgorl.estimator.tracking import model
 
@@ -48,7 +48,9 @@ SWITCHES: Mapping[str, Switch] = {
     "nlos": Switch("NLOS branches", {"tracking.model:_describe_source": _describe_clear_source}, ("nlos",)),
     "chain": Switch(
         "The chain of long NLOS",
-        dict.fromkeys(("graph.stretches:with_stretches", "expansion.hypothesis_graph:with_stretches"), _argument(1)),
+        dict.fromkeys(
+            ("optimization.graph.stretches:with_stretches", "expansion.hypothesis_graph:with_stretches"), _argument(1)
+        ),
         BLOCKED,
     ),
     "clutter": Switch("Clutter", {f"{FILTER}.clutter_cost": 99.0}, ("clutter", "racks")),
@@ -66,26 +68,35 @@ SWITCHES: Mapping[str, Switch] = {
     "same": _bypass(
         "The veto of a pose that has changed", "expansion.beam:has_same_position", _always(True), MISLEADING
     ),
-    "strayed": _bypass("The refusal of a replay", "admission.admit:_find_strays", _always([]), MISLEADING),
+    "strayed": _bypass(
+        "The refusal of a replay", "tracking.initiation.proposals:_find_strays", _always([]), MISLEADING
+    ),
     "challenge": _bypass(
-        "The challenge", "evidence.challenges:challenge", _always(None), ("kidnapped", "moved", "wrong_start")
+        "The challenge", "pipeline.steps.verify:challenge", _always(None), ("kidnapped", "moved", "wrong_start")
     ),
     "confirmation": Switch(
         "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")
     ),
-    "disputes": Switch("Disputes about fixes", {"pipeline:settle_disputes": _argument(0)}, ("wrong_fixes",)),
+    "disputes": Switch(
+        "Disputes about fixes", {"pipeline.algorithm_3:settle_disputes": _argument(0)}, ("wrong_fixes",)
+    ),
     "docks": _bypass(
-        "The test of the docks' headings", "evidence.disputes:_count_misleading_docks", _always(0), ("reversed_fixes",)
+        "The test of the docks' headings",
+        "pipeline.steps.settle_disputes:_count_misleading_docks",
+        _always(0),
+        ("reversed_fixes",),
     ),
     "parting": Switch(
-        "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "parting:find_groups"
+        "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "pipeline.steps.split:find_groups"
     ),
     "handover": Switch(
-        "The widening in a handover", {"admission.tuning:ADMISSION.replay_variance_factor": 1.0}, ("creeping",)
+        "The widening in a handover",
+        {"tracking.initiation.tuning:ADMISSION.replay_variance_factor": 1.0},
+        ("creeping",),
     ),
     "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),
-    "particles": Switch("The search on the map", {"pipeline:search_on_map": _argument(0)}, MAPPED),
-    "judging": _bypass("The particles' refusal of a merge", "search:passes_map", _always(True), MAPPED),
+    "particles": Switch("The search on the map", {"pipeline.algorithm_3:search_on_map": _argument(0)}, MAPPED),
+    "judging": _bypass("The particles' refusal of a merge", "pipeline.steps.expand:passes_map", _always(True), MAPPED),
     "mismatch": Switch(
         "The widening for a mismatch",
         {"tracking.tuning:TRACKING.widening_sigmas": 1e3},

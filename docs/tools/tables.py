@@ -53,6 +53,8 @@ def moved_rows() -> Iterator[tuple[str, str]]:
     """Yield the old import paths with their replacements."""
     yield "Old path", "Present path"
     for old, present in MOVED.items():
+        if old.startswith("dgorl.estimator."):
+            continue
         if isinstance(present, str):
             yield f"`{old}`", f"`{present}`"
         else:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from dgorl.polar import Polar, check_against_ranges, to_polar
+from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
 from dgorl.runtime.backports import StrEnum
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable

@@ -23,10 +23,6 @@ import numpy as np
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
-from dgorl.estimator.arrivals import Arrivals, RecentOdometry
-from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.checkpoint_cache import CheckpointCache
-from dgorl.estimator.neighborhood import restrict_to_neighborhood
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.lost_reference import Successions
 from dgorl.estimator.output.prediction import Predictor
@@ -38,10 +34,15 @@ from dgorl.estimator.output.world_candidates import prepare_candidates
 from dgorl.estimator.output.world_position import prepare_world_position
 from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
 from dgorl.estimator.output.world_view import view_from_world
-from dgorl.estimator.saved.restoring import plan_restoration
-from dgorl.estimator.saved.saving import save_state
-from dgorl.estimator.saved.state import OutdatedFixes, SavedState
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.checkpoint_cache import CheckpointCache
+from dgorl.estimator.pipeline.saved.restoring import plan_restoration
+from dgorl.estimator.pipeline.saved.saving import save_state
+from dgorl.estimator.pipeline.saved.state import OutdatedFixes, SavedState
+from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
+from dgorl.estimator.sensors.extreme_priors import explain_divergence
 from dgorl.estimator.sensors.models import Sensors
+from dgorl.estimator.store.arrivals import Arrivals, RecentOdometry
 from dgorl.estimator.store.segments import is_missing
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
@@ -55,7 +56,6 @@ from dgorl.estimator.times import (
     measurements_from,
 )
 from dgorl.estimator.updates import Updates
-from dgorl.extreme_priors import explain_divergence
 from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, FramePose, Measurement, RelativePose
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer

@@ -17,12 +17,12 @@ from dgorl.comparison.baselines.estimator import TeamEstimator
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
-from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.events import Event, NewEvents
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.output.slow_odometry import SlowSteps, Timestamps
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.world_verdict import VerdictChanges
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.io import size_limits
 from dgorl.live.clocks.team_time import ClockedTeam
 from dgorl.localizer import Team

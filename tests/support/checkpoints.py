@@ -4,7 +4,7 @@ from dataclasses import replace
 from functools import cache
 
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
-from dgorl.estimator.graph.marginalization import excerpt
+from dgorl.estimator.optimization.graph.marginalization import excerpt
 from dgorl.replay import known_starts
 from tests.support.driven import localizers
 from tests.support.errands import circles, errand_log

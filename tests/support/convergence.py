@@ -19,9 +19,9 @@ from dgorl.comparison.experiment.rounds import (
     uncertain_window,
 )
 from dgorl.configuration import Limits
-from dgorl.estimator.graph.limits import constraints
 from dgorl.estimator.optimization.distributed.network import Network
 from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule
+from dgorl.estimator.optimization.graph.limits import constraints
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.solver import solve
 from dgorl.se2 import Array

@@ -27,9 +27,7 @@ LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""
 
 ESTIMATOR = """
-    times sensors store events recovery standstill optimization graph formation calibration expansion tracking
-    life_cycle walls world_frame admission fixes map_search silence follower checkpoint trace removal jumps evidence
-    calibrating following parting survey locating search neighborhood saved pipeline checkpoint_cache arrivals output
+    times sensors store events recovery optimization formation expansion tracking integrity world pipeline output
     maneuvers updates
 """.split()  # noqa: SIM905
 """The same order among the packages and modules of the estimator."""
@@ -98,7 +96,7 @@ def test_modules_have_no_import_cycles() -> None:
         for module, path in paths.items()
     }
     order = list(TopologicalSorter(graph).static_order())
-    assert order.index("estimator.pipeline") < order.index("localizer")
+    assert order.index("estimator.pipeline.algorithm_3") < order.index("localizer")
 
 
 @pytest.mark.long

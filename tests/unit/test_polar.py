@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from dgorl import PeerEstimate, PeerHypothesis, ReasonCode, Status
-from dgorl.polar import Polar, check_against_ranges, to_polar
+from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
 
 COVARIANCE = np.diag([0.09, 0.01, 0.01])
 

@@ -1,4 +1,4 @@
-// What the search on the site map assumes. Python supplies every value: see estimator/map_search/tuning.py.
+// What the search on the site map assumes. Python supplies every value: see estimator/world/monte_carlo/tuning.py.
 #pragma once
 
 #include <array>

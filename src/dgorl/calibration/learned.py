@@ -16,7 +16,7 @@ from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
-from dgorl.estimator.calibration.priors import Provenance
+from dgorl.estimator.optimization.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import CHECKPOINT_INTERVAL

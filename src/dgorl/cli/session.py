@@ -31,8 +31,8 @@ from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.diagnostics.stray_fixes import check_stray_fixes
 from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
+from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.recovery import Failures
-from dgorl.estimator.trace import Trace, collect_trace
 from dgorl.evaluation import output
 from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment

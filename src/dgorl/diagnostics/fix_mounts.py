@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from math import degrees, hypot, sqrt
 
 from dgorl.diagnostics.findings import Finding, warning
-from dgorl.estimator.tracking.verdicts import Source
+from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.sensing.faults import FIX
 
 _LEAST_M = 0.15

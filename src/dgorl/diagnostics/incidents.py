@@ -12,7 +12,7 @@ from dgorl.errors import DgorlError
 from dgorl.estimator.events import Event
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
-from dgorl.estimator.tracking.verdicts import Source
+from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
 from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.outages import describe_outages, outages_in

@@ -1,33 +1,18 @@
-"""The estimator. Start with ``pipeline``, which computes each checkpoint.
+"""The estimator. Start with ``pipeline.algorithm_3``, which computes each checkpoint.
 
-- ``pipeline``: the paper's Algorithm 3, from one checkpoint to the next.
-- ``following``: the pipeline's tracking steps.
-- ``evidence``: the pipeline's tests, which only report what they find.
-- ``life_cycle``: the state of each robot and of its fixes, with one table of transitions each, and one of losses.
-- ``walls``: the fit of a robot's path to the site map, and what it has shown.
-- ``removal``: removes robots from a checkpoint, and whatever their evidence has made worthless.
-- ``world_frame``: the record of the world frame, and the table by which world poses are given up.
-- ``parting``: divides a component whose groups have lost contact, and keeps their coarse poses in a coasting track.
-- ``survey``: returns the world frame of surveyed beacons to a team that has lost it.
-- ``locating``: the pipeline's search on the site map, whose particle filters are in ``map_search``.
-- ``search``: the pipeline's search step, whose merges start new tracks.
-- ``admission``: the one way into a track, which widens and judges proposed poses.
-- ``fixes``: proposes the world poses that fixes give.
-- ``saved``: the state from which an agent continues after a reload or a restart.
-- ``events``, ``trace``: the stream of decisions, and the innovations and weights behind them.
-- ``updates``: extends a checkpoint to the current time.
-- ``standstill``: the tests of whether a robot has moved.
-- ``recovery``: keeps an internal error from ending a run.
-- ``times``: when keyframes and checkpoints occur, and how long data is kept.
-- ``store``: acceptance and retention of measurements, and the read-only view that the estimator gets.
-- ``sensors``: one module per sensor: calibration parameters, priors and noise models; the statistics of the tracker.
-- ``formation``: stage 1: the RPMG and ERPMG of Algorithm 1, and the observability test of Algorithm 2.
-- ``expansion``: stage 2: candidate poses (candidates/), candidate graphs (guesses/), hypothesis sets, merging.
-- ``tracking``: the priors of the core's tracker, its start and its runs.
-- ``graph``: the factor graph of a sliding window.
-- ``optimization``: stage 3: solvers, constraints, the Lagrangian and distributed methods.
-- ``calibration``: the effect of each parameter on a graph, which calibrating.py uses at a checkpoint.
-- ``silence``: radios that have fallen silent.
-- ``maneuvers``: active localization: how the team should move.
-- ``output``: relative poses, statuses, the verdict on a world pose, reasons and prediction.
+Each package imports only those above it:
+
+- ``sensors``: what is assumed about each sensor.
+- ``store``: the accepted measurements.
+- ``optimization``: stage 3 of the paper, the factor graph and its solvers.
+- ``formation``: stage 1, the measurement graph and its observability test.
+- ``expansion``: stage 2, the candidate poses and their hypotheses.
+- ``tracking``: the filter, and how a track begins.
+- ``integrity``: which robots, sources and poses can be trusted.
+- ``world``: where world poses come from.
+- ``pipeline``: Algorithm 3, its steps and its checkpoints.
+- ``output`` and ``maneuvers``: what a robot is told.
+
+``updates`` extends a checkpoint to the current time. ``times`` says when keyframes and checkpoints occur, ``events`` is
+the stream of decisions, and ``recovery`` keeps an internal error from ending a run.
 """

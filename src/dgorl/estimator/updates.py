@@ -15,26 +15,26 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.errors import Undetermined
-from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.evidence.disputes import find_verdicts, find_wrong_fixes
-from dgorl.estimator.evidence.searched import select_blamed
-from dgorl.estimator.evidence.walls import find_map_faults
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.fixes.outcome import find_ignored_poses
-from dgorl.estimator.follower import merge_linked
-from dgorl.estimator.graph.component import Step, with_links
-from dgorl.estimator.graph.propagation import TeamState, team_state
-from dgorl.estimator.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.maneuvers.planner import Planner
+from dgorl.estimator.optimization.graph.component import Step, with_links
+from dgorl.estimator.optimization.graph.propagation import TeamState, team_state
 from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, hypothesis_set_now
 from dgorl.estimator.output.world_candidates import collect_candidates
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.jumps import add_jumps, add_tag_jumps, count_jumps
+from dgorl.estimator.pipeline.steps.check_walls import find_map_faults
+from dgorl.estimator.pipeline.steps.judge_searched import select_blamed
+from dgorl.estimator.pipeline.steps.settle_disputes import find_verdicts, find_wrong_fixes
+from dgorl.estimator.pipeline.track_runner import merge_linked
 from dgorl.estimator.recovery import Failures
-from dgorl.estimator.standstill import has_stayed_parked
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.standstill import has_stayed_parked
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.track import Run
 from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.estimator.world.fixes.outcome import find_ignored_poses
 from dgorl.runtime.deferred import changed, defer
 
 

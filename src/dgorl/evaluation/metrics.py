@@ -15,9 +15,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.records import PairRecord, Records
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array, wrap
 
 CHI2_95_2DOF = 5.991464547107979

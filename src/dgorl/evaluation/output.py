@@ -25,7 +25,7 @@ from dgorl.configuration import Configuration, find_removals, overlay, site_map_
 from dgorl.errors import DgorlError
 from dgorl.estimate import TeamCalibration, TeamFormation, TeamPose
 from dgorl.estimator.events import Event
-from dgorl.estimator.trace import Innovation, Weight
+from dgorl.estimator.pipeline.trace import Innovation, Weight
 from dgorl.evaluation.blocked_ranges import count_blocked
 from dgorl.evaluation.exchanges import summarize_exchanges
 from dgorl.evaluation.links import Link, links

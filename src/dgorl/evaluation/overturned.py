@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.life_cycle.robots import TRACKED, Evidence, State
+from dgorl.estimator.integrity.life_cycle.robots import TRACKED, Evidence, State
 from dgorl.io.dates import date_suffix
 
 Overturned = Mapping[str, Sequence[Sequence[float]]]

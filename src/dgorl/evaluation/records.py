@@ -29,7 +29,7 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.events import Event
 from dgorl.estimator.optimization.problem import Exchange
-from dgorl.estimator.trace import Trace
+from dgorl.estimator.pipeline.trace import Trace
 from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.outages import Outages, outages_in
 from dgorl.measurements import WORLD

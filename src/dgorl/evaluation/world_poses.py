@@ -11,9 +11,9 @@ import numpy as np
 
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import TeamFrameStatus
-from dgorl.estimator.fixes.tuning import FIXES
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.status import measure_uncertainty
+from dgorl.estimator.world.fixes.tuning import FIXES
 from dgorl.evaluation.records import PairRecord, Records
 from dgorl.measurements import WORLD, Fix
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from dgorl.configuration import Configuration, find_removals, merge, supplied_settings, tags_in
 from dgorl.errors import LogError
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.io.text import as_dict, counted
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start

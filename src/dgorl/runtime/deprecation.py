@@ -13,10 +13,20 @@ from types import ModuleType
 from typing import Any, cast
 
 MOVED: Mapping[str, str | Mapping[str, str]] = {
+    "dgorl.ellipse": "dgorl.geometry.ellipse",
+    # The estimator's modules are private, but the events of a pickled Tick name those with enums.
+    "dgorl.estimator.admission": {},
+    "dgorl.estimator.admission.admit": "dgorl.estimator.tracking.initiation.proposals",
+    "dgorl.estimator.calibration": "dgorl.estimator.optimization.calibration",
+    "dgorl.estimator.evidence": {},
+    "dgorl.estimator.evidence.tracked": "dgorl.estimator.pipeline.steps.judge_tracked",
+    "dgorl.estimator.life_cycle": "dgorl.estimator.integrity.life_cycle",
+    "dgorl.estimator.world_frame": "dgorl.estimator.world.frame",
     "dgorl.evaluation.baselines": "dgorl.comparison.baselines",
     "dgorl.evaluation.bench": "dgorl.comparison.bench",
     "dgorl.evaluation.experiment": "dgorl.comparison.experiment",
     "dgorl.evaluation.solvers": "dgorl.comparison.solvers",
+    "dgorl.extreme_priors": "dgorl.estimator.sensors.extreme_priors",
     "dgorl.journal": {},
     "dgorl.journal.recompute": {
         "recompute": "dgorl.protocol.journal.recompute.recompute",
@@ -24,6 +34,7 @@ MOVED: Mapping[str, str | Mapping[str, str]] = {
     },
     "dgorl.motion": "dgorl.sensing",
     "dgorl.plotting.experiment": "dgorl.comparison.figures",
+    "dgorl.polar": "dgorl.geometry.polar",
     "dgorl.team": {},
     "dgorl.team.journal_data": {
         "recompute": "dgorl.protocol.journal.recompute.recompute",
@@ -35,7 +46,7 @@ MOVED: Mapping[str, str | Mapping[str, str]] = {
     "dgorl.view": {},
     "dgorl.view.chain": {"chain": "dgorl.chain"},
     "dgorl.window": {},
-    "dgorl.window.team_state": {"with_bend": "dgorl.estimator.graph.propagation.with_second_order"},
+    "dgorl.window.team_state": {"with_bend": "dgorl.estimator.optimization.graph.propagation.with_second_order"},
 }
 """For each old module, its present name, or else the present name of everything that it held.
 

@@ -19,7 +19,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.guesses.reflections import list_close_passes
 from dgorl.estimator.expansion.hypotheses import probabilities
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import PoseSequence
+from dgorl.estimator.optimization.graph.component import PoseSequence
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.smoothing.batch import Solution

@@ -15,9 +15,9 @@ import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.errors import Undetermined
-from dgorl.estimator.calibration.likelihood import find_evidence
-from dgorl.estimator.calibration.priors import Provenance
-from dgorl.estimator.calibration.tuning import CALIBRATION
+from dgorl.estimator.optimization.calibration.likelihood import find_evidence
+from dgorl.estimator.optimization.calibration.priors import Provenance
+from dgorl.estimator.optimization.calibration.tuning import CALIBRATION
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
 from dgorl.estimator.sensors.obstacles import EXCESS

@@ -26,7 +26,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.calibration.priors import NEGLIGIBLE, Provenance, mixture_prior
+from dgorl.estimator.optimization.calibration.priors import NEGLIGIBLE, Provenance, mixture_prior
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,
     ODOMETRY_PARAMETERS,

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
-from dgorl.estimator.graph.component import PoseSequence
+from dgorl.estimator.optimization.graph.component import PoseSequence
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.sensors.models import Calibration, Parameter
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey

@@ -17,8 +17,8 @@ import numpy as np
 from dgorl import se2
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.relative_motion import compare_motion
-from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.residuals import reported, residuals
 from dgorl.se2 import Array

@@ -13,7 +13,7 @@ from dgorl import se2
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import Edge, LinkState, OptimizedGraph, PeerEstimate, PeerHypothesis, ReasonCode, Status
 from dgorl.estimator.expansion.hypotheses import probabilities
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading

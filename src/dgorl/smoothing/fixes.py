@@ -8,7 +8,7 @@ from math import floor, inf
 
 import numpy as np
 
-from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView

@@ -17,16 +17,16 @@ from numpy.typing import NDArray
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.fixes.alignment import link_to_world
-from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, find_links
-from dgorl.estimator.graph.marginalization import optimize_window
-from dgorl.estimator.graph.stretches import find_blocked, with_stretches
-from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, find_links
+from dgorl.estimator.optimization.graph.marginalization import optimize_window
+from dgorl.estimator.optimization.graph.stretches import find_blocked, with_stretches
+from dgorl.estimator.optimization.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices, Problem
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.world.fixes.alignment import link_to_world
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
 from dgorl.smoothing.causal import Group, Paths, Piece

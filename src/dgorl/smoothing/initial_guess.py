@@ -15,7 +15,7 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.errors import Undetermined
-from dgorl.estimator.graph.component import PoseSequence
+from dgorl.estimator.optimization.graph.component import PoseSequence
 from dgorl.estimator.store.segments import odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND

@@ -18,8 +18,8 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Configuration, supplied_names
-from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import Indices, Loss
 from dgorl.estimator.optimization.residuals import weights
 from dgorl.estimator.sensors.models import Calibration, Sensors, Source

@@ -9,9 +9,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core, se2
-from dgorl.estimator.graph.component import locate
-from dgorl.estimator.graph.propagation import first_order, move_covariance, with_second_order
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.component import locate
+from dgorl.estimator.optimization.graph.propagation import first_order, move_covariance, with_second_order
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.output.dead_reckoning import actual_twist
 from dgorl.estimator.sensors.models import Parameter

@@ -17,18 +17,18 @@ from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError, DgorlError, Undetermined, expect
 from dgorl.estimate import Estimate, LearnedParameter, PeerEstimate, ReasonCode, Status, TeamCalibration
-from dgorl.estimator.calibration.priors import Provenance, find_provenance
-from dgorl.estimator.checkpoint import Checkpoint
-from dgorl.estimator.graph.component import single_component
+from dgorl.estimator.optimization.calibration.priors import Provenance, find_provenance
+from dgorl.estimator.optimization.graph.component import single_component
 from dgorl.estimator.output.calibration import calibration_of
 from dgorl.estimator.output.reasons import because
 from dgorl.estimator.output.team_now import optimized_graph
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.sensors.extreme_priors import explain_divergence
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import checkpoint_due
-from dgorl.extreme_priors import explain_divergence
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import LONGEST, Measurement, known_at

@@ -10,7 +10,7 @@ from benchmarks.scoring import run, score
 
 from dgorl import Configuration, Displacement, Localizer, Odometry, RelativePose, Scenario, localize, se2, simulate
 from dgorl.configuration import Priors, merge
-from dgorl.estimator.calibration.priors import Provenance
+from dgorl.estimator.optimization.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.tracking.model import _describe_source

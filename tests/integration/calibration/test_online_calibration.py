@@ -11,8 +11,8 @@ import pytest
 
 from dgorl import Configuration, Odometry, Range, Scenario, _core, se2, simulate
 from dgorl.calibration.learned import fit_estimated
-from dgorl.estimator.graph.component import single_component
-from dgorl.estimator.graph.window import assemble
+from dgorl.estimator.optimization.graph.component import single_component
+from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.metrics import figures

@@ -13,13 +13,13 @@ from dgorl import Configuration, Priors, Range
 from dgorl.cli.commands.config import field_docstrings
 from dgorl.configuration import MAX_PRIOR, NAMED_SECTIONS, merge
 from dgorl.errors import ConfigurationError
-from dgorl.estimator.calibration.priors import Provenance, expected_covariance
+from dgorl.estimator.optimization.calibration.priors import Provenance, expected_covariance
+from dgorl.estimator.sensors.extreme_priors import explain_divergence
 from dgorl.estimator.sensors.models import PARAMETERS, Calibration, Parameter, prior_covariance
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
-from dgorl.extreme_priors import explain_divergence
 from tests.support.site_maps import map_of
 from tests.support.teams import simulated
 

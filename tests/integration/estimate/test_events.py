@@ -7,16 +7,16 @@ import numpy as np
 import pytest
 
 from dgorl import Fix, Range, localize
-from dgorl.estimator.admission.admit import Admission, Origin, Refusal
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.evidence.tracked import Discontinuity
 from dgorl.estimator.expansion.challenge import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
-from dgorl.estimator.life_cycle.losses import UrgentEvidence
-from dgorl.estimator.life_cycle.robots import Evidence, State
-from dgorl.estimator.life_cycle.sources import SourceEvidence, SourceState
-from dgorl.estimator.trace import Trace, collect_trace
-from dgorl.estimator.world_frame import Scope, WorldEvidence
+from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
+from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
+from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, SourceState
+from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
+from dgorl.estimator.pipeline.trace import Trace, collect_trace
+from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, Refusal
+from dgorl.estimator.world.frame import Scope, WorldEvidence
 from dgorl.evaluation.output import events_lines
 from dgorl.evaluation.overturned import describe_overturned, find_overturned
 from dgorl.evaluation.records import collect

@@ -10,10 +10,10 @@ import pytest
 from dgorl import PeerEstimate
 from dgorl.configuration import Configuration, merge
 from dgorl.estimator import updates
-from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.marginalization import marginalize
-from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.growth import grow
+from dgorl.estimator.optimization.graph.marginalization import marginalize
+from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import WORLD, RelativePose
 from dgorl.replay import replay

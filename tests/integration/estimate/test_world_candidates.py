@@ -10,11 +10,11 @@ import pytest
 
 from dgorl import Configuration, Odometry, WorldCandidate, WorldStatus, WorldVerdict, simulate
 from dgorl.cli.floor_options import FLOOR_TEAM
-from dgorl.estimator.map_search.clouds import Candidate
 from dgorl.estimator.output import world_candidates
 from dgorl.estimator.output.world_candidates import Candidates, prepare_candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.store import MeasurementStore
+from dgorl.estimator.world.monte_carlo.clouds import Candidate
 from dgorl.evaluation.records import collect
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import Verdict, encode_verdict

@@ -206,7 +206,7 @@ def test_a_pose_that_the_tracker_cannot_take_is_reported_for_a_minute(monkeypatc
     def refuse(*_):
         raise Undetermined("the merge is refused")
 
-    monkeypatch.setattr("dgorl.estimator.fixes.relocation.merge_at_fix", refuse)
+    monkeypatch.setattr("dgorl.estimator.world.fixes.relocation.merge_at_fix", refuse)
     log = parked(70)
     estimates, _ = follow(adding(log, set_pose(log, "r2", 2.0, ELSEWHERE)), "known", period=5.0)
     assert [t for t, each in estimates.items() if each["r2"].faults] == list(range(5, 61, 5))

@@ -8,9 +8,9 @@ import pytest
 
 from dgorl import Fix, Localizer, Odometry, Range, TeamFrameStatus, Witness, WorldStatus, localize, se2
 from dgorl.errors import Undetermined
-from dgorl.estimator.admission.admit import Origin
 from dgorl.estimator.events import EventKind
-from dgorl.estimator.trace import Trace, collect_trace
+from dgorl.estimator.pipeline.trace import Trace, collect_trace
+from dgorl.estimator.tracking.initiation.proposals import Origin
 from dgorl.estimator.tracking.track import Track
 from dgorl.evaluation.records import collect
 from dgorl.sensing.faults import OPERATOR_POSE, SITE_MAP

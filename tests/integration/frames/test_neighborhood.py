@@ -10,8 +10,8 @@ import pytest
 
 from dgorl import Localizer, Team, localize
 from dgorl.estimate import Estimate
-from dgorl.estimator import checkpoint_cache
-from dgorl.estimator.pipeline import advance
+from dgorl.estimator.pipeline import checkpoint_cache
+from dgorl.estimator.pipeline.algorithm_3 import advance
 from dgorl.measurements import known_at
 from dgorl.sensing.kinds import robots_of
 from tests.support.driven import LOCATED, exact_values, is_accurate, random_walk_log, update_times

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from dgorl import Range, Scenario, se2, simulate
-from dgorl.estimator.evidence import challenges
 from dgorl.estimator.expansion.challenge import challenge
-from dgorl.estimator.graph.component import Component, PoseSequence, Step
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence, Step
+from dgorl.estimator.pipeline.steps import verify as challenges
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.records import collect
 from dgorl.replay import replay

@@ -13,7 +13,7 @@ from dgorl import Localizer, Odometry, Range, localize
 from dgorl.cli.watch_table import remarks
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.team import Heard, diagnosis
-from dgorl.estimator import pipeline
+from dgorl.estimator.pipeline import algorithm_3 as pipeline
 from dgorl.live.ros2.messages import status
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot

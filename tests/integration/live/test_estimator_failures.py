@@ -13,8 +13,8 @@ import numpy as np
 import pytest
 
 from dgorl import Team, se2
-from dgorl.estimator import checkpoint_cache as memo
-from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.pipeline import checkpoint_cache as memo
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.records import LOCATED
 from dgorl.live.agent import event_log

@@ -20,10 +20,10 @@ from dgorl import Range, Status, Team
 from dgorl.cli.watch_table import remarks
 from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.team import Heard, diagnosis
-from dgorl.estimator import checkpoint_cache
-from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.maneuvers import planner
-from dgorl.estimator.pipeline import advance
+from dgorl.estimator.pipeline import checkpoint_cache
+from dgorl.estimator.pipeline.algorithm_3 import advance
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.live.agent.agent import MESSAGES_AT_ONCE
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_relief

@@ -13,7 +13,7 @@ from threading import Thread
 import pytest
 
 from dgorl import Localizer, Odometry, Range
-from dgorl.estimator import checkpoint_cache
+from dgorl.estimator.pipeline import checkpoint_cache
 from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.logs import formats

@@ -10,15 +10,15 @@ import pytest
 
 import dgorl
 from dgorl import Fix, Log, Odometry, Range, se2
-from dgorl.estimator.admission.admit import Refusal
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
-from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
-from dgorl.estimator.locating import search_on_map
-from dgorl.estimator.map_search.placing import passes_map
+from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
+from dgorl.estimator.pipeline.steps.localize_on_map import search_on_map
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
-from dgorl.estimator.world_frame import select_in_world
+from dgorl.estimator.tracking.initiation.proposals import Refusal
+from dgorl.estimator.world.frame import select_in_world
+from dgorl.estimator.world.monte_carlo.placing import passes_map
 from dgorl.logs.log import in_order
 from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
 
@@ -159,7 +159,7 @@ def test_the_particles_wait_for_one_checkpoint_when_stage_2_first_agrees(monkeyp
 
     log = drive(ROUTE, corridors(ROUTE))
     usual = find_time_of_placing()
-    monkeypatch.setattr("dgorl.estimator.pipeline.search_and_merge", agree)
+    monkeypatch.setattr("dgorl.estimator.pipeline.algorithm_3.search_and_merge", agree)
     assert find_time_of_placing() == usual + CHECKPOINT_INTERVAL
 
 
@@ -173,7 +173,7 @@ def record_searches(log):
         return checkpoint
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("dgorl.estimator.pipeline.search_on_map", locate)
+        patch.setattr("dgorl.estimator.pipeline.algorithm_3.search_on_map", locate)
         estimates_of(log)
     return found
 

@@ -19,6 +19,7 @@ from dgorl.cli.main import main
 from dgorl.cli.reading import read as read_for_command
 from dgorl.diagnostics.log import check_log
 from dgorl.errors import ConfigurationError
+from dgorl.geometry.polar import Polar
 from dgorl.live.ros2.decoding import MessageTypes
 from dgorl.live.ros2.live_map import expected_topics, read_live_map
 from dgorl.live.ros2.sensors import TopicSensor
@@ -26,7 +27,6 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.bags.antennas import with_configured_antennas
 from dgorl.logs.writer import write_folder
-from dgorl.polar import Polar
 from tests.support.bags.recorder import message, store
 from tests.support.bags.team import COUNT, UWB, odometry, record, write
 from tests.support.carts import TRIANGLE, cart_log, circling, errors, pursuing, track

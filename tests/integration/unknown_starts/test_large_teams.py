@@ -13,8 +13,8 @@ from dgorl.estimator.expansion import coarse_graph, expansion
 from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Step, extend
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Step, extend
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.measurements import known_at

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import Bearing, Displacement, Odometry, Range, Rssi, _core, se2
-from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.optimization.graph.marginalization import relative_covariance
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.tracking.model import Role
 from dgorl.estimator.tracking.priors import Prior

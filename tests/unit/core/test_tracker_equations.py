@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl import Displacement, Range, _core, se2
-from dgorl.estimator.graph.marginalization import relative_covariance
+from dgorl.estimator.optimization.graph.marginalization import relative_covariance
 from dgorl.estimator.sensors.statistics import FilterStatistics
 from dgorl.estimator.tracking.model import CoreParameter, CoreSource, Role
 from dgorl.estimator.tracking.priors import Prior

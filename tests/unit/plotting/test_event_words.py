@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from dgorl.estimate import Witness, WorldStatus
-from dgorl.estimator.admission.admit import Admission, Origin, Refusal
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.evidence.tracked import Discontinuity
 from dgorl.estimator.expansion.challenge import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
-from dgorl.estimator.life_cycle.losses import UrgentEvidence
-from dgorl.estimator.life_cycle.robots import Evidence, State
-from dgorl.estimator.life_cycle.sources import SourceEvidence, SourceState
-from dgorl.estimator.world_frame import Scope, WorldEvidence
+from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
+from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
+from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, SourceState
+from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
+from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, Refusal
+from dgorl.estimator.world.frame import Scope, WorldEvidence
 from dgorl.plotting.page import decisions
 from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dgorl.configuration import Configuration, Priors, Ranging
-from dgorl.estimator.calibration.priors import ODDS, SHARES
+from dgorl.estimator.optimization.calibration.priors import ODDS, SHARES
 from dgorl.estimator.sensors.models import (
     ODOMETRY_PARAMETERS,
     Parameter,

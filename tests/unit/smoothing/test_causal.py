@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import Calibration, Parameter
 from dgorl.smoothing.causal import CausalRun
 

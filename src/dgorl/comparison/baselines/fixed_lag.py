@@ -21,7 +21,7 @@ from dgorl.comparison.baselines.fixed_lag_graph import KeyframeChain, SmootherIn
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
-from dgorl.estimator.graph.propagation import Relative, relative_to
+from dgorl.estimator.optimization.graph.propagation import Relative, relative_to
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, LATE

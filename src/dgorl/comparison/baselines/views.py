@@ -11,7 +11,7 @@ from dgorl._core import rotate_covariance
 from dgorl.comparison.baselines.beliefs import Belief
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, Status
-from dgorl.estimator.graph.propagation import Relative, relative_to, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, relative_to, with_second_order
 from dgorl.estimator.output.status import classify
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array

@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from dgorl.comparison.bench.counted import SolveJob, UpdateJob
 from dgorl.comparison.solvers.graphs import SolverGraph
 from dgorl.errors import DgorlError, MissingExtraError
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.runtime.resources import supervised_process
 

@@ -13,12 +13,12 @@ import numpy as np
 
 from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.configuration import Configuration
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.merging import unite
-from dgorl.estimator.graph.propagation import TeamState, first_order, propagate_team
-from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.growth import grow
+from dgorl.estimator.optimization.graph.merging import unite
+from dgorl.estimator.optimization.graph.propagation import TeamState, first_order, propagate_team
+from dgorl.estimator.optimization.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, Solution
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.store import MeasurementStore

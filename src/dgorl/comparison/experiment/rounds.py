@@ -16,12 +16,12 @@ from dgorl import se2
 from dgorl.comparison.experiment.results import FinishedTrials, write_text
 from dgorl.comparison.experiment.workers import on_processes
 from dgorl.configuration import Configuration, merge
-from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.distributed.mixing import strongly_connected
 from dgorl.estimator.optimization.distributed.network import LinkMatrix, Network, own_poses
 from dgorl.estimator.optimization.distributed.teams import BeliefTeam, ConsensusTeam, Team
+from dgorl.estimator.optimization.graph.growth import grow
+from dgorl.estimator.optimization.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices, Problem, select_factors
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.logs.log import Log

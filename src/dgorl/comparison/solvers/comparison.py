@@ -16,8 +16,8 @@ from dgorl.comparison.solvers.reference import Figure, reference_ms
 from dgorl.comparison.solvers.run import SolverRun
 from dgorl.comparison.solvers.table import AGREEMENT, SolverRow, SolverTable
 from dgorl.errors import MissingExtraError
-from dgorl.estimator.graph.tuning import GRAPH
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.optimization.tuning import OPTIMIZATION
 
 Peer = Callable[[SolverGraph, int], SolverRun]

@@ -28,9 +28,9 @@ from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct
 from dgorl.estimator.expansion.hypothesis_graph import Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import linked_sets
-from dgorl.estimator.graph.component import Component, PoseSequence, Step, single_component
-from dgorl.estimator.graph.marginalization import split_poses
-from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence, Step, single_component
+from dgorl.estimator.optimization.graph.marginalization import split_poses
+from dgorl.estimator.optimization.graph.window import load_into_core
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.statistics import STATISTICS

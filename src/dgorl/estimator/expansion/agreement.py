@@ -9,12 +9,12 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.ellipse import major_sigma
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component
+from dgorl.estimator.optimization.graph.component import Component
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
 
 

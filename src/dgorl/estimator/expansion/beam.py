@@ -55,11 +55,11 @@ from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_pa
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.vetoes import Veto, report_veto
 from dgorl.estimator.formation.relative_motion import find_connectivity
-from dgorl.estimator.graph.component import Component, Group, Step, with_links
-from dgorl.estimator.graph.marginalization import marginalize, split_poses
-from dgorl.estimator.graph.propagation import ConsiderCovariance
-from dgorl.estimator.graph.stretches import without_blocked
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
+from dgorl.estimator.optimization.graph.marginalization import marginalize, split_poses
+from dgorl.estimator.optimization.graph.propagation import ConsiderCovariance
+from dgorl.estimator.optimization.graph.stretches import without_blocked
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array

@@ -30,9 +30,9 @@ from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, 
 from dgorl.estimator.expansion.own_calibration import without_own
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import linked_sets
-from dgorl.estimator.graph.component import Component, Step, single_component, with_links
-from dgorl.estimator.graph.marginalization import relative_covariance
-from dgorl.estimator.graph.stretches import find_blocked
+from dgorl.estimator.optimization.graph.component import Component, Step, single_component, with_links
+from dgorl.estimator.optimization.graph.marginalization import relative_covariance
+from dgorl.estimator.optimization.graph.stretches import find_blocked
 from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Sensors

@@ -14,13 +14,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core, se2
-from dgorl.estimator.calibration.effects import Effects
 from dgorl.estimator.expansion.candidates.bodies import binned
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Step, with_links
-from dgorl.estimator.graph.marginalization import split_poses
-from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization.calibration.effects import Effects
+from dgorl.estimator.optimization.graph.component import Component, Step, with_links
+from dgorl.estimator.optimization.graph.marginalization import split_poses
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import (
     DensePrior,
     Indices,

@@ -40,9 +40,9 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.vetoes import Veto, report_veto
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.contacts import contacts, linked_sets, recent_contacts
-from dgorl.estimator.graph.component import Component, Step
-from dgorl.estimator.graph.marginalization import excerpt
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component, Step
+from dgorl.estimator.optimization.graph.marginalization import excerpt
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND

@@ -8,9 +8,9 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Group
-from dgorl.estimator.graph.window import Window
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.component import Group
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array

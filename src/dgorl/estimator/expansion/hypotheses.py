@@ -12,8 +12,8 @@ from dgorl.estimator.expansion.agreement import select_distinct
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.propagation import ConsiderCovariance
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.propagation import ConsiderCovariance
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView

@@ -19,11 +19,11 @@ from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drif
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
 from dgorl.estimator.expansion.reunion import Tie, weigh_ties
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.stretches import with_stretches, without_redundant_rssi
-from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.stretches import with_stretches, without_redundant_rssi
+from dgorl.estimator.optimization.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.window import Window, assemble
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import distances, measures_distance
 from dgorl.estimator.sensors.models import Calibration

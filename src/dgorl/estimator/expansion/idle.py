@@ -15,11 +15,11 @@ from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Group, Step, with_links
-from dgorl.estimator.graph.marginalization import split_poses
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
+from dgorl.estimator.optimization.graph.marginalization import split_poses
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import measures_distance
-from dgorl.estimator.standstill import has_stayed_parked
+from dgorl.estimator.store.standstill import has_stayed_parked
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 
 

@@ -9,11 +9,11 @@ from dgorl import se2
 from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.coarse_graph import smooth
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.graph.component import Component, Prior, Step, restrict, with_links
-from dgorl.estimator.graph.marginalization import excerpt, optimize_and_marginalize
-from dgorl.estimator.graph.merging import Alignment, align, merge_components
-from dgorl.estimator.graph.stretches import leave_out_blocked
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component, Prior, Step, restrict, with_links
+from dgorl.estimator.optimization.graph.marginalization import excerpt, optimize_and_marginalize
+from dgorl.estimator.optimization.graph.merging import Alignment, align, merge_components
+from dgorl.estimator.optimization.graph.stretches import leave_out_blocked
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 

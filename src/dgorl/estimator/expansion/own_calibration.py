@@ -12,10 +12,10 @@ from functools import cached_property
 
 import numpy as np
 
-from dgorl.estimator.calibration.effects import GraphParameters, find_parameters
-from dgorl.estimator.calibration.priors import expected_covariance, find_provenance
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization.calibration.effects import GraphParameters, find_parameters
+from dgorl.estimator.optimization.calibration.priors import expected_covariance, find_provenance
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
 from dgorl.estimator.sensors.priors import presumed_class, spread_of

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
 
 MeasurementCounts = Mapping[tuple[SegmentKey, SegmentKey], int]

@@ -9,11 +9,19 @@ import numpy as np
 from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet, probabilities
 from dgorl.estimator.expansion.hypothesis_graph import hypothesis_graph_of
-from dgorl.estimator.graph.component import Component, Group, PoseSequence, Step, extend, restrict, with_links
-from dgorl.estimator.graph.marginalization import excerpt, marginalize
-from dgorl.estimator.graph.propagation import TeamState, propagate_team
-from dgorl.estimator.graph.tuning import GRAPH
-from dgorl.estimator.graph.window import assemble
+from dgorl.estimator.optimization.graph.component import (
+    Component,
+    Group,
+    PoseSequence,
+    Step,
+    extend,
+    restrict,
+    with_links,
+)
+from dgorl.estimator.optimization.graph.marginalization import excerpt, marginalize
+from dgorl.estimator.optimization.graph.propagation import TeamState, propagate_team
+from dgorl.estimator.optimization.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView

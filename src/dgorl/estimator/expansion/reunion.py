@@ -16,11 +16,11 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import CoarsePose, Component
+from dgorl.estimator.optimization.graph.component import CoarsePose, Component
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.standstill import has_stayed_in_place
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.standstill import has_stayed_in_place
 from dgorl.se2 import Array
 
 

@@ -11,10 +11,10 @@ from dgorl import _core
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Step
+from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.sensors.models import supplied_groups
-from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey, odometry
+from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 

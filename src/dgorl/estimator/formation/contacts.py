@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from dgorl import _core
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.component import Step
+from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.optimization.residuals import distances
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView

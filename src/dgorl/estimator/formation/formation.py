@@ -30,8 +30,8 @@ from typing import Generic, TypeVar
 from dgorl.estimate import FormationEdge, TeamFormation
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.contacts import Contact, contacts
-from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
 
 Vertex = TypeVar("Vertex", str, SegmentKey)

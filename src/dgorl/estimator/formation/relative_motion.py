@@ -14,10 +14,10 @@ from numpy.typing import NDArray
 from dgorl import _core
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import measures_distance
-from dgorl.estimator.standstill import MOTION, motion_threshold
+from dgorl.estimator.store.standstill import MOTION, motion_threshold
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 

@@ -12,9 +12,9 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import ReasonCode
-from dgorl.estimator.graph.propagation import Relative, TeamState
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
+from dgorl.estimator.optimization.graph.propagation import Relative, TeamState
 from dgorl.estimator.optimization.residuals import distances, slopes
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow

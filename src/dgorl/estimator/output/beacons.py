@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from dgorl.estimate import PeerEstimate, PeerHypothesis
-from dgorl.estimator.graph.propagation import first_order
+from dgorl.estimator.optimization.graph.propagation import first_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE
 from dgorl.runtime.deferred import changed
 

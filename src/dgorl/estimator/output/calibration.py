@@ -9,8 +9,8 @@ import numpy as np
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import LearnedParameter, TeamCalibration
-from dgorl.estimator.calibration.tuning import CALIBRATION
-from dgorl.estimator.checkpoint import Checkpoint
+from dgorl.estimator.optimization.calibration.tuning import CALIBRATION
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import PARAMETERS
 from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.sensors.odometry import declared_type

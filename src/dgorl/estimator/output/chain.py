@@ -30,7 +30,7 @@ from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration
 from dgorl.errors import expect
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
-from dgorl.estimator.graph.propagation import first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import first_order, with_second_order
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.se2 import Array

@@ -17,7 +17,7 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimate import Estimate, Status, TeamFrameStatus, TeamPose
-from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_frame import (

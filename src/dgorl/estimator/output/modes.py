@@ -12,7 +12,7 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimate import PeerHypothesis
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array

@@ -22,7 +22,7 @@ from dgorl.estimate import (
     TeamPose,
     remaining_maneuvers,
 )
-from dgorl.estimator.graph.propagation import Relative, first_order, move_covariance, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, move_covariance, with_second_order
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, Twist
 from dgorl.estimator.output.reasons import Reason, because

@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.configuration import Configuration, StatusLimits
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import ReasonCode, Status
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 

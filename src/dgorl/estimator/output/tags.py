@@ -11,7 +11,7 @@ import numpy as np
 from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.estimate import PeerEstimate, PeerHypothesis, ReasonCode, Status
-from dgorl.estimator.graph.propagation import Relative, TagState
+from dgorl.estimator.optimization.graph.propagation import Relative, TagState
 from dgorl.estimator.output.dead_reckoning import Twist
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE
 from dgorl.estimator.output.prediction import relative_velocity

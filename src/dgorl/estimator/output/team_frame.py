@@ -24,7 +24,7 @@ from dgorl import _core, se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose, WorldStatus
-from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow

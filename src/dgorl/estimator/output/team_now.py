@@ -21,16 +21,16 @@ from dgorl.estimate import (
 from dgorl.estimator.events import Event
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.expansion.propagation import WeightedState, hypotheses_now
-from dgorl.estimator.graph.propagation import Relative, Tags, TeamState
+from dgorl.estimator.optimization.graph.propagation import Relative, Tags, TeamState
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.optimization.residuals import reported, residuals, weights
 from dgorl.estimator.output.world_candidates import Candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.fix_tests import Verdicts
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.tracking.verdicts import Verdicts
-from dgorl.estimator.world_frame import WorldFrame
+from dgorl.estimator.world.frame import WorldFrame
 from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME

@@ -10,11 +10,10 @@ from math import hypot, inf, radians, sqrt
 import numpy as np
 
 from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
-from dgorl.estimator.admission.tuning import ADMISSION
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
-from dgorl.estimator.graph.propagation import Relative, TeamState, first_order
+from dgorl.estimator.optimization.graph.propagation import Relative, TeamState, first_order
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
 from dgorl.estimator.output.dead_reckoning import Twist, actual_twist
@@ -27,9 +26,10 @@ from dgorl.estimator.output.status import blame_own_odometry, classify, is_headi
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.world_verdict import hear_witnesses
-from dgorl.estimator.standstill import is_stationary
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
+from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.initiation.tuning import ADMISSION
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer

@@ -11,11 +11,11 @@ import numpy as np
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimate import WorldCandidate
-from dgorl.estimator.map_search.clouds import Candidate, MapSearch
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.world.monte_carlo.clouds import Candidate, MapSearch
 from dgorl.se2 import Array
 
 

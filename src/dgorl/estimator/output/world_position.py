@@ -13,17 +13,17 @@ from math import hypot
 
 import numpy as np
 
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
-from dgorl.estimator.graph.propagation import TeamState
+from dgorl.estimator.optimization.graph.propagation import TeamState
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE
 from dgorl.estimator.output.range_bounds import RecentRanges
 from dgorl.estimator.output.team_frame import count_relocalizations, current_segment, has_surveyed_world
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.standstill import has_stayed_parked
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey, is_missing
+from dgorl.estimator.store.standstill import has_stayed_parked
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 

@@ -24,7 +24,7 @@ from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, Reason, b
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.verdicts import LinkSupport
+from dgorl.estimator.tracking.fix_tests import LinkSupport
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array

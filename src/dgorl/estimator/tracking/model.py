@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.configuration import ANTENNA_MARK, Configuration, supplied_names
-from dgorl.estimator.calibration.priors import find_provenance, typical_rssi_noise
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.calibration.priors import find_provenance, typical_rssi_noise
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import MODELS
 from dgorl.estimator.sensors.models import (
     GYRO_PARAMETERS,

@@ -21,7 +21,7 @@ from math import hypot, log, sqrt
 from typing import NamedTuple
 
 from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
-from dgorl.estimator.calibration.priors import DECLARED_SHARE, Provenance
+from dgorl.estimator.optimization.calibration.priors import DECLARED_SHARE, Provenance
 from dgorl.estimator.sensors.models import (
     CORRELATIONS,
     ODOMETRY_PARAMETERS,

@@ -7,9 +7,9 @@ from dataclasses import replace
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.graph.component import Component, PoseSequence
-from dgorl.estimator.graph.marginalization import relative_covariance
-from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence
+from dgorl.estimator.optimization.graph.marginalization import relative_covariance
+from dgorl.estimator.optimization.graph.window import load_into_core
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors

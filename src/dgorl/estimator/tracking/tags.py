@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Sequence, Set
 
 import numpy as np
 
-from dgorl.estimator.graph.component import Component, PoseSequence
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence
 from dgorl.estimator.store.segments import Segment, is_missing
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL

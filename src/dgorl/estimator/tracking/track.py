@@ -11,10 +11,18 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import WORLD_POSES, Component, Link, PoseSequence, Prior, Step, links_within
-from dgorl.estimator.graph.marginalization import excerpt, prior_from_covariance, restrict_priors
-from dgorl.estimator.graph.propagation import Tags, TagState, TeamState
-from dgorl.estimator.graph.window import load_into_core, window_of
+from dgorl.estimator.optimization.graph.component import (
+    WORLD_POSES,
+    Component,
+    Link,
+    PoseSequence,
+    Prior,
+    Step,
+    links_within,
+)
+from dgorl.estimator.optimization.graph.marginalization import excerpt, prior_from_covariance, restrict_priors
+from dgorl.estimator.optimization.graph.propagation import Tags, TagState, TeamState
+from dgorl.estimator.optimization.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
 from dgorl.estimator.sensors.accidents import Accident, Accidents
 from dgorl.estimator.sensors.fix import mount_sigma
@@ -25,9 +33,9 @@ from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.fix_tests import Verdicts, read_verdicts
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.tracking.verdicts import Verdicts, read_verdicts
 from dgorl.runtime.deferred import cached
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import KINDS

@@ -5,10 +5,10 @@ from __future__ import annotations
 import logging
 
 from dgorl.estimate import Estimate
-from dgorl.estimator.admission.admit import Admission
 from dgorl.estimator.events import Event, EventKind, NewEvents
-from dgorl.estimator.life_cycle.robots import Evidence
+from dgorl.estimator.integrity.life_cycle.robots import Evidence
 from dgorl.estimator.output.world_verdict import VerdictChanges
+from dgorl.estimator.tracking.initiation.proposals import Admission
 
 log = logging.getLogger("dgorl.agent")
 

@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
-from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
+from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_due
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.decision_log import DecisionLog

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from dgorl.estimator.saved.state import SavedMember, SavedState
+from dgorl.estimator.pipeline.saved.state import SavedMember, SavedState
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.protocol.bundles.bundle import segment_epoch
 from dgorl.protocol.bundles.last_motion import LastMotion

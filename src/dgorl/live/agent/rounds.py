@@ -18,11 +18,11 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.errors import DgorlError
-from dgorl.estimator.graph.propagation import TeamState
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.distributed.participants import BeliefParticipant, ConsensusParticipant, Participant
 from dgorl.estimator.optimization.distributed.solver import positive_cost
 from dgorl.estimator.optimization.distributed.tuning import DISTRIBUTED
+from dgorl.estimator.optimization.graph.propagation import TeamState
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.live.agent.agent import Agent
 from dgorl.live.gossip.gossip import Gossip

@@ -15,11 +15,11 @@ from math import ceil, floor, inf
 from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.estimate import ClockState, Estimate
-from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.team_frame import TeamFrame
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
+from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, checkpoint_due
 from dgorl.live.clocks.clocks import Clocks, Piece

@@ -10,9 +10,9 @@ from math import hypot, inf, sqrt
 
 import numpy as np
 
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
 from dgorl.estimator.output.world_verdict import has_heading, verdict_without_pose
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings

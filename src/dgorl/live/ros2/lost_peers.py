@@ -9,8 +9,8 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import PeerEstimate, ReasonCode, Status, data_age
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.ros2.messages import LOCATED
 from dgorl.live.ros2.obstacles import REACH_M
 from dgorl.live.telemetry.report import Pose

@@ -12,9 +12,9 @@ from math import atan2, hypot, sqrt
 import numpy as np
 
 from dgorl import se2
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import PeerEstimate, ReasonCode
-from dgorl.estimator.graph.propagation import first_order
+from dgorl.estimator.optimization.graph.propagation import first_order
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.ros2.messages import LOCATED
 from dgorl.se2 import Array
 

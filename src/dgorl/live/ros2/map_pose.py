@@ -11,7 +11,7 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
 from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
-from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
 from dgorl.live.ros2.messages import UNKNOWN_VARIANCE, noise_rates

@@ -11,10 +11,10 @@ from typing import Any, NamedTuple
 
 from dgorl.configuration import Motion
 from dgorl.estimate import Status, TeamFrameStatus, WorldStatus
+from dgorl.geometry.polar import Polar
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import LATE_S, Move, OwnPose, Peer, Report, Upper, describe_lateness
 from dgorl.measurements import WORLD
-from dgorl.polar import Polar
 from dgorl.sensing.faults import FIX, SensorFault
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"

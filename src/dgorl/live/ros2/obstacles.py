@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from dgorl import se2
 from dgorl.estimate import PeerEstimate
-from dgorl.estimator.graph.propagation import first_order
+from dgorl.estimator.optimization.graph.propagation import first_order
 from dgorl.live.ros2.messages import LOCATED, SIGMAS_FOR_95_PERCENT, Message
 from dgorl.se2 import Array
 

@@ -17,8 +17,8 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta
 
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import LinkState, ReasonCode, WorldCandidate, WorldStatus
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.gossip.messages import Head
 from dgorl.live.telemetry.report import LATE_S, Candidate, Report
 from dgorl.live.telemetry.site_maps import NO_MAP

@@ -7,7 +7,7 @@ from math import degrees, sqrt
 from statistics import median
 from typing import Any
 
-from dgorl.ellipse import major_sigma
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen

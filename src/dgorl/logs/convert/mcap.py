@@ -17,7 +17,7 @@ import msgspec
 import numpy as np
 
 from dgorl.errors import LogError, MissingExtraError, pip_install
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.io.text import as_dict
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds

@@ -11,7 +11,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.ellipse import major_sigma
 from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormation, TeamPose, WorldCandidate, WorldStatus
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.blocked_ranges import BlockedRanges
@@ -23,6 +22,7 @@ from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, fi
 from dgorl.evaluation.stalls import describe_stalls, find_stalls
 from dgorl.evaluation.suspicions import describe_suspicions
 from dgorl.evaluation.world_scores import has_measured_world
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.io.text import printable
 from dgorl.measurements import WORLD
 from dgorl.occupancy.grid import OccupancyMap

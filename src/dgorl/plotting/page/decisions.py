@@ -7,7 +7,7 @@ from math import ceil
 from typing import Any
 
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.trace import Innovation
+from dgorl.estimator.pipeline.trace import Innovation
 from dgorl.plotting.page.event_words import changes_pose, describe_event, describe_numbers, name_kind
 
 MAX_EVENTS = 5_000

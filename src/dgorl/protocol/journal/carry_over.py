@@ -8,7 +8,7 @@ from dataclasses import replace
 import msgspec
 
 from dgorl.configuration import ANTENNA_MARK
-from dgorl.estimator.saved.state import OutdatedFixes, SavedState
+from dgorl.estimator.pipeline.saved.state import OutdatedFixes, SavedState
 from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.protocol.journal.schema import Run, with_hashed_map
 from dgorl.protocol.releases import Settings

@@ -17,7 +17,7 @@ from pathlib import Path
 from random import SystemRandom
 from typing import Any, Literal
 
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.measurements import RelativePose
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.envelope import Rejected

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from random import SystemRandom
 
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.journal.companions import find_companion

@@ -21,7 +21,7 @@ from urllib.parse import quote
 import msgspec
 
 from dgorl.errors import DgorlError
-from dgorl.estimator.saved.state import SavedState
+from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.estimator.sensors.gyro import GyroMemory
 from dgorl.measurements import RelativePose
 from dgorl.protocol.bundles.bundle import Ranges

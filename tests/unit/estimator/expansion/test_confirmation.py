@@ -6,7 +6,7 @@ import pytest
 from dgorl.estimator.expansion.agreement import has_same_position
 from dgorl.estimator.expansion.beam import _count_confirmations
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
-from dgorl.estimator.graph.component import WORLD_POSES, Component, PoseSequence
+from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 
 A, B = (SegmentKey(name, 0, 0.0) for name in "ab")

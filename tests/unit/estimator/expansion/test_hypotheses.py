@@ -10,7 +10,7 @@ from dgorl.estimator.expansion.agreement import agreement, pair_relative, select
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct, probabilities, select_new_optima
 from dgorl.estimator.expansion.hypothesis_graph import Optima
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.propagation import Relative
+from dgorl.estimator.optimization.graph.propagation import Relative
 from dgorl.estimator.output.modes import find_modes, published_probabilities
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey

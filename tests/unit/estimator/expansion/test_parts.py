@@ -17,9 +17,9 @@ from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.expansion.parts import Parts
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.graph.component import Component, PoseSequence, Prior
-from dgorl.estimator.graph.marginalization import excerpt
-from dgorl.estimator.graph.tuning import GRAPH
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence, Prior
+from dgorl.estimator.optimization.graph.marginalization import excerpt
+from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.store.segments import SegmentKey
 from tests.support.twin import random_information
 

@@ -6,7 +6,7 @@ import pytest
 from dgorl import se2
 from dgorl.estimator.expansion.hypotheses import probabilities
 from dgorl.estimator.expansion.reunion import Tie, orient_parked, place_by_ties, select_ties, weigh_ties
-from dgorl.estimator.graph.component import CoarsePose, Component, PoseSequence
+from dgorl.estimator.optimization.graph.component import CoarsePose, Component, PoseSequence
 from dgorl.estimator.store.segments import SegmentKey
 
 MIRRORED = np.array([[[0.0, 0.0, 0.0], [20.0, 30.0, 1.0]], [[0.0, 0.0, 0.0], [20.0, -30.0, -1.0]]])

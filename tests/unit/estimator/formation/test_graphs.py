@@ -14,8 +14,8 @@ from dgorl import Configuration, Range
 from dgorl.configuration import merge
 from dgorl.estimator.formation.contacts import Contact, contacts
 from dgorl.estimator.formation.formation import Rpmg, erpmg, rpmg
-from dgorl.estimator.standstill import motion_constraint
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.standstill import motion_constraint
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.evaluation.theory.structure import lemma_1
 from dgorl.measurements import Bearing, Measurement, Odometry, RelativePose, Rssi, known_at

@@ -12,11 +12,11 @@ from scipy.optimize import minimize
 from dgorl import Configuration, se2
 from dgorl.configuration import Limits, merge
 from dgorl.errors import ConfigurationError
-from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.limits import constraints
-from dgorl.estimator.graph.window import Window, assemble
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.constraints import Constraints, box, concatenate_constraints, disc, distances
+from dgorl.estimator.optimization.graph.growth import grow
+from dgorl.estimator.optimization.graph.limits import constraints
+from dgorl.estimator.optimization.graph.window import Window, assemble
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.optimization.solver import solve

@@ -13,11 +13,11 @@ import pytest
 from dgorl import Configuration, se2
 from dgorl.configuration import Kernel, Solver, merge
 from dgorl.errors import MissingExtraError
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.growth import grow
-from dgorl.estimator.graph.merging import unite
-from dgorl.estimator.graph.window import assemble
 from dgorl.estimator.optimization import linearization, native
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.growth import grow
+from dgorl.estimator.optimization.graph.merging import unite
+from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.store import MeasurementStore

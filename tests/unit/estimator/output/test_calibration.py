@@ -10,8 +10,8 @@ import pytest
 
 from dgorl import Localizer, Scenario, simulate
 from dgorl.configuration import Configuration, Radio
-from dgorl.estimator.checkpoint import Checkpoint
 from dgorl.estimator.output.calibration import calibration_of
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import Calibration, Parameter, ParameterEvidence, prior_covariance
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.smoothing.calibration import estimate_parameters

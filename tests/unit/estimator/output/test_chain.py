@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from dgorl import Estimate, PeerEstimate, Status, chain, se2
-from dgorl.estimator.graph.propagation import first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import first_order, with_second_order
 
 TRIALS = 500
 CHI2_95 = 5.991

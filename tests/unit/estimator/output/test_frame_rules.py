@@ -11,7 +11,7 @@ import pytest
 from dgorl import Configuration, Odometry, PeerEstimate, ReasonCode, Status
 from dgorl.configuration import merge
 from dgorl.estimate import Estimate, TeamFrameStatus
-from dgorl.estimator.graph.propagation import move_covariance
+from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.team_frame import TeamFrame, cancelling_noise, compose_team_pose, current_segment, step_from
 from dgorl.estimator.output.team_now import TeamNow

@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Localizer, Odometry, ReasonCode, Scenario, Status, YawRate, se2, simulate
-from dgorl.estimator.arrivals import RecentOdometry
 from dgorl.estimator.output.reasons import because
+from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.measurements import Start, known_at, start_priors
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from dgorl import Estimate, Status
 from dgorl._core import rotate_covariance
-from dgorl.estimator.graph.propagation import Relative, first_order, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE, limit_to_uniform_heading
 from tests.support.driven import LOCATED, PERIOD, estimates_by_ego, log_of, update_times
 

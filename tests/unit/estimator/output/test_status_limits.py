@@ -10,9 +10,9 @@ import pytest
 
 from dgorl import Configuration, ReasonCode, Status, se2
 from dgorl.configuration import StatusLimits
-from dgorl.ellipse import major_sigma
-from dgorl.estimator.graph.propagation import Relative
+from dgorl.estimator.optimization.graph.propagation import Relative
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
+from dgorl.geometry.ellipse import major_sigma
 from dgorl.measurements import WORLD
 
 SETTINGS = Configuration(status=StatusLimits(heading=degrees(0.5)))

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, LinkState, Localizer, Odometry, Range, Ranging, Rssi, Team
-from dgorl.estimator.graph.window import assemble
+from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.measurements import Start, start_priors
 
 STAMPS = np.arange(1, 101) / 5

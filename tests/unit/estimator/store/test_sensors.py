@@ -7,7 +7,7 @@ import pytest
 
 from dgorl import _core, se2
 from dgorl.configuration import Radio
-from dgorl.estimator.calibration.likelihood import _remove_scale
+from dgorl.estimator.optimization.calibration.likelihood import _remove_scale
 from dgorl.estimator.sensors.models import (
     ODOMETRY_PARAMETERS,
     Calibration,

@@ -16,8 +16,8 @@ from hypothesis import strategies as st
 from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi, _core
 from dgorl.comparison.baselines.ends import antennas_of
 from dgorl.configuration import merge
-from dgorl.estimator.graph.component import Component, PoseSequence
-from dgorl.estimator.graph.window import load_into_core
+from dgorl.estimator.optimization.graph.component import Component, PoseSequence
+from dgorl.estimator.optimization.graph.window import load_into_core
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from dgorl import Odometry, Range, Status, se2
-from dgorl.estimator.graph.marginalization import _heading_information, prior_from_covariance
+from dgorl.estimator.optimization.graph.marginalization import _heading_information, prior_from_covariance
 from dgorl.estimator.optimization.problem import DensePrior
 from dgorl.estimator.optimization.residuals import displacement
 from dgorl.logs.log import in_order

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Range, Scenario, Status, localize, simulate
-from dgorl.estimator import checkpoint_cache
+from dgorl.estimator.pipeline import checkpoint_cache
 from dgorl.measurements import Movement
 from dgorl.replay import known_starts
 from dgorl.sensing.kinds import robots_of

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from dgorl import Localizer, Odometry
-from dgorl.estimator.arrivals import RecentOdometry
+from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.live.agent.continuity import Continuity
 from dgorl.runtime.deferred import changed
 

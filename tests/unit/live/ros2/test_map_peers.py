@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from dgorl import se2
 from dgorl.estimate import ReasonCode, Status
-from dgorl.estimator.graph.propagation import first_order
+from dgorl.estimator.optimization.graph.propagation import first_order
 from dgorl.live.telemetry.report import OwnPose, Peer
 from tests.unit.live.ros2.test_localizer import Robot, settings_of
 

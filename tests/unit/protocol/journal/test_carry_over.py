@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from dgorl import Fix, RelativePose
-from dgorl.estimator.saved.state import SavedComponent, SavedMember, SavedState
+from dgorl.estimator.pipeline.saved.state import SavedComponent, SavedMember, SavedState
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.journal.carry_over import carry_over
 from dgorl.protocol.journal.journal import Journal

@@ -23,7 +23,7 @@ from dgorl.estimator.expansion.guesses.reflections import Reflections, relative_
 from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component, Step, single_component
+from dgorl.estimator.optimization.graph.component import Component, Step, single_component
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array

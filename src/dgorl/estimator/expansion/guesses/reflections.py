@@ -20,7 +20,7 @@ from dgorl import se2
 from dgorl.estimator.expansion.guesses.shapes import Shapes
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.window import Window
+from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array

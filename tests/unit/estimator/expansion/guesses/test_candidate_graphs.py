@@ -21,8 +21,8 @@ from dgorl.estimator.expansion.guesses.reflections import Reflections
 from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.graph.component import Component
-from dgorl.estimator.graph.growth import grow
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.optimization.graph.growth import grow
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.sensing.radio import range_to_rssi

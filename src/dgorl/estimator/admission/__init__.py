@@ -1,1 +1,0 @@
-"""Admits proposed poses to the tracker. Start with ``admit``. ``handover`` replays the solutions of the search."""

@@ -1,0 +1,172 @@
+"""The state of the team's estimate at a checkpoint."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from math import inf
+
+from dgorl.configuration import Configuration
+from dgorl.estimate import TeamFormation
+from dgorl.estimator.events import Event
+from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.integrity.life_cycle.robots import Robots
+from dgorl.estimator.integrity.silence.radios import Radios
+from dgorl.estimator.optimization.calibration.priors import typical_rssi_noise
+from dgorl.estimator.optimization.graph.component import Component
+from dgorl.estimator.pipeline.track_runner import Follower, left_out_of
+from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
+from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
+from dgorl.estimator.sensors.noise import Noise, OdometryNoise
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.tracking.tuning import TRACKING
+from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.monte_carlo.clouds import MapSearch
+from dgorl.runtime.deferred import cached
+
+
+@dataclass(frozen=True)
+class Checkpoint:
+    """The team's estimate at ``stamp`` seconds, which is stored every 5 s.
+
+    ``tracks`` holds the tracker's state of each component with several members. ``hypothesis_sets`` holds the possible
+    poses of robots that measure each other but are not merged yet.
+    """
+
+    stamp: float
+    tracks: tuple[Track, ...] = ()
+    hypothesis_sets: tuple[HypothesisSet, ...] = ()
+    map_searches: Mapping[SegmentKey, MapSearch] = field(default_factory=dict, kw_only=True)
+    """The particles of each robot that has no world pose on a site with a map."""
+    robots: Robots = field(default_factory=Robots)
+    """The state of each robot in its life cycle."""
+    world: WorldFrame = field(default_factory=WorldFrame)
+    formation: TeamFormation | None = None
+    """The measurement graph of the team and its observability."""
+    noise: Mapping[str, Noise] = field(default_factory=dict)
+    """The estimated noise of each kind of measurement."""
+    odometry: Mapping[str, OdometryNoise] = field(default_factory=dict)
+    """The estimated noise of each tracked robot's odometry."""
+    calibration: Calibration = field(default_factory=Calibration)
+    """The estimated calibration parameters of the sensors."""
+    members: frozenset[str] | None = None
+    """The robots and beacons in the estimated neighborhood, or None if the whole team is estimated."""
+    has_shadowing: bool = False
+    """Whether RSSI has shadowing, even if its noise is declared (see ``find_provenance``)."""
+    jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """For each pair of robots, how often its relative pose has changed discontinuously (see ``count_jumps``)."""
+    displaced: frozenset[SegmentKey] = frozenset()
+    """The segments whose earlier poses were contradicted at this checkpoint."""
+    failed: frozenset[SegmentKey] = frozenset()
+    """The segments whose estimate an internal error has cost at this checkpoint."""
+    tagged_robots: frozenset[str] = frozenset()
+    """The robots that have lost their odometry and are not merged again yet."""
+    alone: tuple[Track, ...] = ()
+    """A track for each robot without a team that can locate tags by itself."""
+    accidents: Accidents = field(default_factory=dict)
+    """The accidents that the tracker has found within the stored history."""
+    coasting: tuple[Track, ...] = ()
+    """The components that have parted, newest first. Odometry alone continues them (see ``steps.split``)."""
+    learned: Mapping[str, Learned] = field(default_factory=dict)
+    """Each robot's calibration when it was last proven."""
+    radios: Radios = field(default_factory=Radios)
+    """When each radio last had a range, and which ones have fallen silent."""
+    events: tuple[Event, ...] = field(default=(), compare=False)
+    """The decisions within the stored history, oldest first."""
+    _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
+    _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
+
+    @property
+    def components(self) -> tuple[Component, ...]:
+        """The sliding window of each track."""
+        return tuple(track.component for track in self.tracks)
+
+    @cached
+    def tracked(self) -> frozenset[SegmentKey]:
+        """The members of all tracks."""
+        return frozenset(key for track in self.tracks for key in track.members)
+
+    @property
+    def empty(self) -> bool:
+        """Whether nothing is estimated, because no robot has had odometry yet or for a long time."""
+        return self.members is None and not (self.tracks or self.hypothesis_sets or self.alone or self.coasting)
+
+    @property
+    def best_components(self) -> list[Component]:
+        """The trajectories of each component, followed by the best hypotheses for the other robots."""
+        return [*self.components, *self.untracked_components]
+
+    @property
+    def untracked_components(self) -> list[Component]:
+        """The best hypothesis of each hypothesis set."""
+        return [each.hypotheses[0].component for each in self.hypothesis_sets]
+
+    def with_accidents_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
+        """Return the checkpoint with the verdict of some tracks, and no accidents before ``horizon`` seconds."""
+        tracked = {robot: own for track in tracks for robot, own in track.accidents.items()}
+        accidents = revise_accidents(self.accidents, tracked, kept=horizon, settled=self._settled, now=self.stamp)
+        return replace(self, accidents=accidents)
+
+    def without_accidents_of(self, keys: Iterable[SegmentKey]) -> Checkpoint:
+        """Return the checkpoint without some robots' recent accidents, which may only have excused wrong poses."""
+        robots = {key.robot for key in keys}
+        kept = {
+            robot: tuple(each for each in own if robot not in robots or each.end < self._settled)
+            for robot, own in self.accidents.items()
+        }
+        return replace(self, accidents={robot: own for robot, own in kept.items() if own})
+
+    def has_new_accident(self, robot: str) -> bool:
+        """Return whether a robot's wheels have not rolled at some time since the previous checkpoint."""
+        return any(each.end > self.stamp - CHECKPOINT_INTERVAL for each in self.accidents.get(robot, ()))
+
+    def accidents_after(self, earlier: Accidents) -> Accidents:
+        """Return all accidents of a run so far, given that result for the previous checkpoint."""
+        recent = {
+            robot: tuple(each for each in self.accidents.get(robot, ()) if each.end >= self._settled)
+            for robot in {*earlier, *self.accidents}
+        }
+        return revise_accidents(earlier, recent, kept=-inf, settled=self._settled, now=self.stamp)
+
+    @property
+    def _settled(self) -> float:
+        """The tracker no longer revises the accidents that have ended before this time in seconds."""
+        return self.stamp - STATISTICS.filter.accident_memory_s
+
+    def follower(self, configuration: Configuration) -> Follower:
+        """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
+        if not self._follower:
+            low = window_start(self.stamp, configuration.window)
+            follower = Follower(self.stamp, self.tracks, low, self.robots, self.world, self.alone, self.coasting)
+            self._follower.append(follower)
+        return self._follower[0]
+
+    def applied_to(self, view: MeasurementView) -> MeasurementView:
+        """Return the view with the sensor models of this checkpoint."""
+        return view.with_sensors(self.sensors(view.given))
+
+    def sensors(self, configuration: Configuration) -> Sensors:
+        """Return the calibration and noise levels with which factor graphs are built after this checkpoint."""
+        if not self._sensors:
+            factors: dict[Source, float] = {
+                (kind,): each.white + TRACKING.correlated_measurements * (each.slow + each.clutter) / each.stated
+                for kind, each in self.noise.items()
+            }
+            rssi = self.noise.get("rssi")
+            share = 0.0
+            if rssi is not None:
+                factors["rssi",] = rssi.total
+                share = 1.0 - rssi.white / rssi.total
+            elif self.has_shadowing or configuration.radio.reciprocity is None:
+                fading, shadowing = typical_rssi_noise(configuration)
+                factors["rssi",] = (fading + shadowing) / configuration.radio.sigma_db**2
+                share = shadowing / (fading + shadowing)
+            odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
+            noises = factors, share, left_out_of(self.tracks), odometry, self.noise
+            findings = self.tagged_robots, self.accidents, self.learned, self.world.replaced_at
+            self._sensors.append(Sensors(self.calibration, *noises, *findings))
+        return self._sensors[0]

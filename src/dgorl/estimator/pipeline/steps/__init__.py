@@ -1,0 +1,14 @@
+"""The steps of a checkpoint, each named by its verb, in the order in which ``algorithm_3`` first calls them.
+
+- ``restrict`` limits a large team to one robot's neighborhood.
+- ``track`` runs the tracker.
+- ``judge_tracked`` reports what the tracker has found to the life cycle.
+- ``calibrate`` gives the factor graphs the newest calibration.
+- ``verify`` compares the tracks with a fresh search.
+- ``settle_disputes`` decides between the team and the fixes that it rejects.
+- ``split`` divides the components that have lost contact.
+- ``restore_survey`` returns the world frame of surveyed beacons.
+- ``localize_on_map`` runs Monte Carlo localization.
+- ``expand`` runs stages 2 and 3, and ``judge_searched`` reports the robots that do not fit them.
+- ``check_walls`` tests the world poses against the site map.
+"""

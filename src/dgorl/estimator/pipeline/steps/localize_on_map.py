@@ -1,0 +1,109 @@
+"""The steps of a checkpoint that search the site map for the robots without a world pose, and place them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from dataclasses import replace
+from math import inf
+
+from dgorl.estimator.integrity.life_cycle.robots import State
+from dgorl.estimator.optimization.graph.component import Step
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.steps.check_walls import select_present
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world.frame import find_track_of, select_in_world
+from dgorl.estimator.world.monte_carlo.clouds import continue_searches
+from dgorl.estimator.world.monte_carlo.placing import place_found
+from dgorl.estimator.world.walls.record import WallRecord
+
+
+def search_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+    """Return the checkpoint with the newest particles.
+
+    Only a team that has the world frame is known to be on the map, so no other is searched for.
+    """
+    if step.view.given.site_map is None:
+        return checkpoint
+    with failures.guard(()):
+        return _search(checkpoint, step)
+    return replace(checkpoint, map_searches={})
+
+
+def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+    """Return the checkpoint with a world pose for each robot that the particles have found.
+
+    Stage 2 also uses the ranges between newcomers, so its poses are better. Robots on whose world poses it has agreed
+    since the ``previous`` checkpoint are therefore left to it for one more.
+    """
+    if not checkpoint.map_searches:
+        return checkpoint
+    held = checkpoint.robots.excluded | (_select_agreed(checkpoint) - _select_agreed(previous))
+    with failures.guard(()):
+        located = select_in_world(checkpoint.tracks)
+        found = _place(checkpoint, step, held)
+        while select_in_world(found.tracks) != located:  # The ranges to each new member help to find the next ones.
+            located = select_in_world(found.tracks)
+            found = _place(_search(found, step), step, held)
+        return _conclude(found, step, located - select_in_world(checkpoint.tracks))
+    return replace(checkpoint, map_searches={})
+
+
+def _select_agreed(checkpoint: Checkpoint) -> set[SegmentKey]:
+    """Return the segments of the hypothesis sets that agree on the world pose of a newcomer."""
+    located = select_in_world(checkpoint.tracks)
+    sets = (each for each in checkpoint.hypothesis_sets if not all(map(located.isdisjoint, each.agreed)))
+    return {key for each in sets for key in each.segments}
+
+
+def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
+    world = find_track_of(checkpoint.tracks, WORLD_KEY)
+    step = replace(step, valid_from=_find_valid_times(checkpoint, step))
+    if world is None or not step.valid_from or _is_map_doubted(checkpoint, world):
+        return replace(checkpoint, map_searches={})
+    doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
+    searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
+    tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
+    return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
+
+
+def _place(checkpoint: Checkpoint, step: Step, held: Set[SegmentKey]) -> Checkpoint:
+    step = replace(step, valid_from=_find_valid_times(checkpoint, step))
+    return replace(checkpoint, tracks=place_found(checkpoint.map_searches, step, checkpoint.tracks, held))
+
+
+def _is_map_doubted(checkpoint: Checkpoint, world: Track) -> bool:
+    """Return whether the best witnesses drive through walls: the robots with fixes, or else most located ones."""
+    records = {key: record for key, record in checkpoint.world.walls.items() if key in world.paths}
+    with_fixes = [record for record in records.values() if len(record.trail)]
+    witnesses = with_fixes or list(records.values())
+    return 2 * sum(record.is_doubted for record in witnesses) > len(witnesses)
+
+
+def _find_valid_times(checkpoint: Checkpoint, step: Step) -> dict[SegmentKey, float]:
+    """Return the time in seconds since which the odometry of each robot without a world pose is unbroken."""
+    relocalizing = checkpoint.robots.in_state(State.RELOCALIZING)
+    walls = checkpoint.world.walls
+    keys = set(select_present(step)) - select_in_world(checkpoint.tracks)
+    return {key: max(relocalizing.get(key, -inf), walls.get(key, WallRecord()).path_since) for key in sorted(keys)}
+
+
+def _with_excess(checkpoint: Checkpoint, tracks: Sequence[Track]) -> Calibration:
+    """Return the calibration with the newest excess of an obstacle, which the factor graphs of stage 2 need."""
+    world = find_track_of(tracks, WORLD_KEY)
+    if world is None or EXCESS not in world.estimate.parameters:
+        return checkpoint.calibration
+    return world.estimate.marginal([EXCESS]).completed_by(checkpoint.calibration)
+
+
+def _conclude(checkpoint: Checkpoint, step: Step, placed: Set[SegmentKey]) -> Checkpoint:
+    """Give the track of the ``placed`` robots its sliding window, and drop the hypotheses that they have outdated."""
+    if not placed:
+        return checkpoint
+    slid = (track.slide_window(step) if track.component.has_world else track for track in checkpoint.tracks)
+    tracks = tuple(sorted(filter(None, slid), key=lambda track: track.members))
+    sets = tuple(each for each in checkpoint.hypothesis_sets if placed.isdisjoint(each.segments))
+    return replace(checkpoint, tracks=tracks, hypothesis_sets=sets)

@@ -1,0 +1,101 @@
+"""Runs the challenges that are due at a checkpoint (see ``expansion.challenge``), and reports their results.
+
+A robot on trial is challenged after 5, 15 and 35 s, and is then proven. A challenge cannot displace proven robots as
+long as their component has two. A suspicion, an accident or the reason code ``model_mismatch`` is a doubt, which brings
+a challenge at once. After 30 s of mismatch, the result of the search replaces the solution in any case. Beacons take no
+part in a challenge, and RSSI alone cannot decide one in 30 s.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+from contextlib import suppress
+from dataclasses import replace
+from random import Random
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.expansion.challenge import Contradiction, challenge
+from dgorl.estimator.expansion.own_calibration import without_own
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.integrity.life_cycle.robots import Evidence, Robots, State
+from dgorl.estimator.optimization.graph.component import Component, Step, nearest_segments
+from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.removal import remove_robots
+from dgorl.estimator.recovery import Failures
+from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.track import Track
+
+
+def run_challenges(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step, failures: Failures) -> Checkpoint:
+    """Challenge the robots that are due. ``given`` holds those with known initial poses."""
+    for track in checkpoint.tracks:
+        records = {key: checkpoint.robots[key] for key in track.component.segments if not key.beacon}
+        due = [key for key, each in records.items() if each.state is not State.PROVEN and each.trial.is_due]
+        if not due or given >= records.keys():  # The known poses of all robots would restore the same solution.
+            continue
+        chosen = choose_robots(track.component, due, step.index)
+        is_given_up = any(each.trial.is_given_up for each in records.values())
+        if found := _challenge_track(step, track, chosen, failures, is_given_up=is_given_up):
+            checkpoint = report_contradiction(checkpoint, track, found)
+        checkpoint = replace(checkpoint, robots=_report_passing(checkpoint.robots, chosen))
+    robots = checkpoint.robots
+    passed = {key: each.after(Evidence.PASSED) for key, each in robots.records.items() if each.trial.is_passed}
+    numbers = {key: {"tested_s": each.trial.passed_s} for key, each in passed.items()}
+    return replace(checkpoint, robots=robots.updated(passed, numbers))
+
+
+def _report_passing(robots: Robots, keys: Sequence[SegmentKey]) -> Robots:
+    return robots.updated({key: robots[key]._replace(trial=robots[key].trial.after_passing()) for key in keys})
+
+
+def report_contradiction(checkpoint: Checkpoint, track: Track, found: Contradiction) -> Checkpoint:
+    """Return the checkpoint in which a track has given way to the result of its challenge.
+
+    The proven robots stay, with their calibration, provided that there are two whose relative pose is thus known.
+    """
+    members = set(track.component.segments)
+    proven = {key for key in members & checkpoint.robots.in_state(State.PROVEN).keys() if not key.beacon}
+    if len(proven) >= 2:
+        return remove_robots(checkpoint, found.displaced - proven, Evidence.CONTRADICTED)
+    # If the search has not covered the whole track, the world frame stays with the robots on which both agree.
+    is_whole = found.hypothesis_set.segments == track.paths.keys()
+    if not is_whole and not found.displaced:
+        return checkpoint
+    # The wrong solution may also have blamed the robots that were searched for relative to it.
+    related = members.union(*(each.segments for each in checkpoint.hypothesis_sets if members & each.segments))
+    tracked = checkpoint.tracked - members
+    rest = remove_robots(_without_range_offsets(checkpoint, track), found.displaced, Evidence.CONTRADICTED)
+    if is_whole:
+        rest = remove_robots(rest, related - tracked, Evidence.UNSUPPORTED)
+    if rest.tracked.isdisjoint(members):
+        rest = replace(rest, hypothesis_sets=(*rest.hypothesis_sets, found.hypothesis_set))
+    return rest if rest.tracks else replace(rest, calibration=without_own(rest.calibration))
+
+
+def _without_range_offsets(checkpoint: Checkpoint, track: Track) -> Checkpoint:
+    """The radios share a part of their offset, so a wrong distance has distorted all of them."""
+    tracks = (each.without_parameters(OFFSET.name) if each is track else each for each in checkpoint.tracks)
+    others = [each for each in checkpoint.calibration.parameters if each.name != OFFSET.name]
+    return replace(checkpoint, tracks=tuple(tracks), calibration=checkpoint.calibration.marginal(others))
+
+
+def _challenge_track(
+    step: Step, track: Track, chosen: Sequence[SegmentKey], failures: Failures, *, is_given_up: bool
+) -> Contradiction | None:
+    with failures.guard(()), suppress(Undetermined):  # The recent data then contradict nothing.
+        _, covariance = track.graph_state(step.view)
+        return challenge(step, Component(track.paths, covariance=covariance), chosen, is_given_up=is_given_up)
+    return None
+
+
+def choose_robots(component: Component, preferred: Sequence[SegmentKey], seed: int) -> list[SegmentKey]:
+    """Return the robots to challenge: those with current odometry near a random one, ``preferred`` if possible."""
+    robots = {key: path for key, path in component.sequences.items() if key in component.segments and not key.beacon}
+    newest = max((path.last for path in robots.values()), default=0)
+    current = Component({key: path for key, path in robots.items() if path.last == newest})
+    centers = [key for key in preferred if key in current.sequences] or current.segments
+    if not centers:
+        return []
+    center = Random(seed).choice(centers)  # The intervals are regular, so taking turns could skip robots.
+    return list(nearest_segments(current, [center])[: SEARCH.max_challenged_segments])

@@ -1,0 +1,183 @@
+"""What the fixes of each second do to the tracks between two checkpoints, apart from correcting them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+
+from dgorl.errors import Undetermined
+from dgorl.estimator.events import Event
+from dgorl.estimator.integrity.life_cycle.robots import Robots, State
+from dgorl.estimator.optimization.graph.component import Link, Step
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
+from dgorl.estimator.store.tuning import STORE
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, find_driven, refusing_undetermined
+from dgorl.estimator.tracking.track import Run, Track
+from dgorl.estimator.world.fixes.alignment import link_to_world
+from dgorl.estimator.world.fixes.merging import merge_by_fixes
+from dgorl.estimator.world.fixes.operator_poses import (
+    Ruling,
+    add_travel,
+    find_operator_pose,
+    is_repetition,
+    rule_on_pose,
+    settle_dispute,
+)
+from dgorl.estimator.world.fixes.relocation import find_correction, relocate
+from dgorl.estimator.world.fixes.tuning import FIXES
+from dgorl.estimator.world.frame import OperatorPose, WorldFrame, WorldPoses, find_track_of, select_in_world
+from dgorl.measurements import WORLD, Fix
+from dgorl.sensing.faults import SensorFault, disputed_pose, ignored_pose
+
+_WITHOUT_EFFECT = (Admission.DISPUTED, Admission.DISMISSED)
+
+
+@dataclass(frozen=True)
+class FixOutcome:
+    """The ``tracks`` and the ``coasting`` ones after the fixes up to a whole second."""
+
+    tracks: Sequence[Track]
+    coasting: Sequence[Track] = ()
+    world: WorldFrame = field(default_factory=WorldFrame)
+    jumps: Mapping[tuple[str, str], int] = field(default_factory=dict)
+    """How often each robot has got a new world pose since the checkpoint, and the jumps within the ended tracks."""
+    events: tuple[Event, ...] = ()
+    """The decisions of that second alone."""
+
+
+@dataclass
+class _Second:
+    """Follows tracks to the whole second of ``step``, and keeps their ``runs``."""
+
+    step: Step
+    links: Sequence[Link]
+    runs: dict[Track, Run] = field(default_factory=dict)
+
+    def follow(self, track: Track) -> Track:
+        if find_driven(self.step.view, track, self.step.now):
+            raise Undetermined("the track is about to lose a member")
+        if track.stamp == self.step.now:
+            return track
+        if track not in self.runs:
+            self.runs[track] = track.run(self.step.view, self.links, self.step.now)
+        return self.runs[track].conclude()
+
+    def fuse(self, track: Track, poses: Mapping[SegmentKey, Fix]) -> Track:
+        links = [*self.links, *(link_to_world(fix, key, 0.0) for key, fix in poses.items())]
+        self.runs[track] = track.run(self.step.view, links, self.step.now)
+        return self.runs[track].conclude()
+
+
+def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: Robots) -> FixOutcome:
+    """Return the tracks after the fixes of the second up to the time of ``step`` have relocated and merged robots."""
+    view = step.view
+    now = step.now
+    second = _Second(step, links)
+    sources = before.world.sources
+    proven = robots.in_state(State.PROVEN).keys()
+    current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
+    with_fixes = [key for key in current if key.robot in view.fixes]
+    new = {key: fix for key in with_fixes if (fix := find_operator_pose(step, key))}
+    poses, rulings = _rule_on_poses(second, before, new, current)
+
+    tracks, fused = _fuse_agreeing(second, before.tracks, rulings)
+    found = WorldPoses(tracks, before.coasting)
+    effective = set(fused)
+    for key in (key for key in with_fixes if key not in fused):
+        ruling = rulings.get(key)
+        is_replaced = ruling is not None and ruling.admission not in _WITHOUT_EFFECT
+        with refusing_undetermined(Origin.OPERATOR if is_replaced else Origin.FIXES, [key], now):
+            if ruling is not None and is_replaced:
+                found = relocate(step, found, key, ruling.fix, proven, second.follow, spares_peers=ruling.spares_peers)
+                effective.add(key)
+            elif fix := find_correction(step, found.tracks, key, sources, second.follow):
+                found = relocate(step, found, key, fix, proven, second.follow)
+                effective.add(key)
+
+    skipped = select_in_world(found.tracks) | robots.excluded
+    waiting = [key for key in current if key not in skipped and view.fixes_on(key, now - 1.0, now)]
+    tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, second.follow)
+
+    ignored = {**before.world.ignored_poses, **_find_operator_stamps(view, now)}
+    for key in (key for key in new if key in effective or poses[key].is_disputed):
+        ignored.pop(key.robot, None)
+    world = replace(
+        before.world,
+        ignored_poses=ignored,
+        operator_poses=poses,
+        fused_poses=(*before.world.fused_poses, *fused.items()),
+        relocated=before.world.relocated | found.relocated,
+    )
+    entered = select_in_world(tracks) - select_in_world(before.tracks)
+    jumps = Counter(before.jumps)
+    jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in entered | found.relocated | effective)
+    for run in (run for track, run in second.runs.items() if track not in tracks):
+        jumps.update(run.jumps)
+    return FixOutcome(tracks, found.coasting, world, jumps)
+
+
+def _rule_on_poses(
+    second: _Second, before: FixOutcome, new: Mapping[SegmentKey, Fix], current: Sequence[SegmentKey]
+) -> tuple[dict[SegmentKey, OperatorPose], dict[SegmentKey, Ruling]]:
+    """Return the record of each robot's last pose from an operator, and the rulings on the new and disputed ones."""
+    step = second.step
+    walls = before.world.walls
+    poses = {key: pose for key, pose in before.world.operator_poses.items() if _is_present(step, key)}
+    waiting = [key for key in current if key not in new and key in poses and poses[key].is_disputed]
+    if not new and not waiting:
+        return poses, {}
+    started = find_track_of(before.tracks, WORLD_KEY)
+    world = None
+    with suppress(Undetermined):  # The poses then replace the estimate, which reports a further failure.
+        world = started and second.follow(started)
+    rulings = {}
+    for key, fix in new.items():
+        poses[key] = OperatorPose(fix, is_repetition(poses.get(key), fix))
+        rulings[key] = Ruling(Admission.REPLACES, fix)
+        if started is not None and world is not None and key in world.paths and started.stamp < fix.stamp:
+            rulings[key] = rule_on_pose(step, world, key, poses[key], walls)
+        poses[key] = poses[key]._replace(is_disputed=rulings[key].admission is Admission.DISPUTED)
+    for key in waiting:
+        poses[key] = add_travel(step, key, poses[key])
+        rulings[key] = settle_dispute(step, world, key, poses[key], walls)
+        if rulings[key].admission is Admission.REPLACES:
+            poses[key] = OperatorPose(rulings[key].fix)
+        elif rulings[key].admission is Admission.DISMISSED:
+            del poses[key]
+    return poses, rulings
+
+
+def _is_present(step: Step, key: SegmentKey) -> bool:
+    """Return whether a segment is its robot's newest, and has not ended long ago."""
+    segment = step.view.segment_at(key.robot, step.now)
+    return segment is not None and segment.key == key and segment.end >= step.view.horizon(step.now)
+
+
+def _fuse_agreeing(
+    second: _Second, tracks: Sequence[Track], rulings: Mapping[SegmentKey, Ruling]
+) -> tuple[Sequence[Track], Mapping[SegmentKey, Fix]]:
+    """Return the tracks with those of an operator's poses that agree with the estimate, and these poses."""
+    if fused := {key: each.fix for key, each in rulings.items() if each.admission is Admission.FUSED}:
+        with suppress(Undetermined):  # They then replace the estimate.
+            return [second.fuse(track, fused) if track.component.has_world else track for track in tracks], fused
+    return tracks, {}
+
+
+def _find_operator_stamps(view: MeasurementView, now: float) -> dict[str, float]:
+    """Return the timestamp of the last pose that an operator has set on each robot in the second up to ``now``."""
+    recent = (fix for fixes in view.fixes.values() for fix in fixes.between(now - 1.0, now))
+    return {fix.robot: fix.stamp for fix in recent if fix.by_operator and fix.stamp > now - 1.0}
+
+
+def find_ignored_poses(world: WorldFrame, members: Set[str] | None, now: float) -> list[SensorFault]:
+    """Return a fault for each recent or disputed pose from an operator that has had no effect on an estimated robot."""
+    ignored = [
+        ignored_pose(robot, stamp, STORE.start_delay_s)
+        for robot, stamp in sorted(world.ignored_poses.items())
+        if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
+    ]
+    disputed = (each.fix for _, each in sorted(world.operator_poses.items()) if each.is_disputed)
+    return [*ignored, *(disputed_pose(fix.robot, fix.stamp) for fix in disputed)]

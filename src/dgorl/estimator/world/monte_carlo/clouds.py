@@ -1,0 +1,119 @@
+"""Continues a cloud of particles for each robot without a world pose."""
+
+from __future__ import annotations
+
+from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
+from collections.abc import Mapping, Set
+from math import floor, hypot, inf, log
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl import _core
+from dgorl.estimator.optimization.graph.component import Component, Step, single_component
+from dgorl.estimator.optimization.graph.window import load_into_core
+from dgorl.estimator.sensors.models import Parameter
+from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.priors import presumed_class, spread_of
+from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
+from dgorl.estimator.tracking.track import Track, clip
+from dgorl.estimator.world.monte_carlo.tuning import MAP_SEARCH
+from dgorl.se2 import Array
+
+ErrorSigmas = tuple[float, float, float, float, float]
+"""The σ of a speed scale, a turn scale, a yaw rate bias, a curvature and a range offset."""
+
+
+class Candidate(NamedTuple):
+    """A mode of a cloud: its probability, its world ``pose`` (3,), and a ``covariance`` (3, 3) in the world's axes."""
+
+    share: float
+    pose: Array
+    covariance: Array
+
+
+class MapSearch(NamedTuple):
+    """The search for one robot, which uses no data before ``since`` seconds. Its ``cloud`` is that of a keyframe."""
+
+    since: float
+    first_misfit: float = 0.0
+    keyframe: int = 0
+    cloud: _core.Cloud | None = None
+    peers: frozenset[SegmentKey] = frozenset()
+    """The members whose ranges it has used. When another one is located, its recent ranges count afterward."""
+
+    @property
+    def is_fitting(self) -> bool:
+        """Whether there are particles, and they predict the measurements."""
+        return self.cloud is not None and self.cloud.misfit <= MAP_SEARCH.fitting_nats
+
+    @property
+    def candidates(self) -> list[Candidate]:
+        """The likeliest first. Only a fitting cloud has any."""
+        return list(map(Candidate._make, self.cloud.modes())) if self.cloud is not None and self.is_fitting else []
+
+
+def continue_searches(
+    earlier: Mapping[SegmentKey, MapSearch], step: Step, world: Track, doubted: Set[SegmentKey]
+) -> tuple[dict[SegmentKey, MapSearch], _core.ExcessClasses]:
+    """Return the searches at the time of ``step``, one for each segment that it has a time ``valid_from`` for.
+
+    They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
+    track's classes of the obstacles' excess, after these ranges have weighed them.
+    """
+    searches = {key: _keep_valid(earlier.get(key), since) for key, since in step.valid_from.items()}
+    low = max(step.now - MAP_SEARCH.history_s, step.low)
+    own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in searches.items())
+    paths = {key: path for each in own for key, path in each.sequences.items()}
+    component = Component({**clip(world.paths, floor(low * KEYFRAMES_PER_SECOND)), **paths})
+    peers = {key: sigma for key, sigma in _measure_sigmas(step, world).items() if key not in doubted}
+    core = _core.MapSearch(MAP_SEARCH, load_into_core(step.view, component), low, step.now)
+    classes = world.excess_classes
+    for key, search in searches.items():
+        if search.cloud is None or search.keyframe < paths[key].first:
+            search = MapSearch(search.since, search.first_misfit, paths[key].first)
+        ends = [(peers.get(each, inf), each not in search.peers) for each in component.segments]
+        sigmas = _find_error_sigmas(step, key.robot)
+        seed = _make_seed(*step.seed, key.robot, len(peers))
+        member = component.segments.index(key)
+        start = search.cloud, search.first_misfit, search.keyframe
+        cloud, weighed = core.run(member, *start, ends, *sigmas, classes, seed)
+        searches[key] = search._replace(keyframe=paths[key].last, cloud=cloud, peers=search.peers.union(peers))
+        if searches[key].is_fitting:
+            classes = weighed
+        elif cloud is not None and cloud.misfit > MAP_SEARCH.lost_nats:
+            searches[key] = MapSearch(step.now, MAP_SEARCH.inherited_nats)
+    return searches, classes
+
+
+def _keep_valid(search: MapSearch | None, since: float) -> MapSearch:
+    return MapSearch(since) if search is None or search.since < since else search
+
+
+def _measure_sigmas(step: Step, world: Track) -> dict[SegmentKey, float]:
+    """Return the root mean square error in meters of each member's position, if that is certain enough."""
+    variances = world.graph_state(step.view)[1].diagonal().reshape(-1, 3)
+    sigmas = zip(world.component.segments, np.sqrt(variances[:, :2].sum(axis=1).clip(0.0)).tolist(), strict=False)
+    return {key: sigma for key, sigma in sigmas if sigma <= MAP_SEARCH.peer_sigma_m}
+
+
+def _find_error_sigmas(step: Step, robot: str) -> tuple[ErrorSigmas, ErrorSigmas, float]:
+    """Return the priors of a robot's errors with its wheels' turn and with its gyro's, and that gyro's first bias."""
+    configuration = step.view.given
+    presumed = presumed_class(STATISTICS, configuration, robot)
+    names = ("speed_scale", "turn_scale", "yaw_rate_bias", "curvature", "gyro_scale", "gyro_bias", "gyro_start_bias")
+    root = step.view.sensors.calibration.root_of([Parameter(name, (robot,)) for name in names], configuration)
+    speed, turn, bias, curvature, gyro_scale, gyro_bias, start_bias = np.linalg.norm(root, axis=1).tolist()
+    if motion_settings(configuration, robot).angular_scale == 1.0:
+        turn = hypot(turn, log(presumed.typical_turn_scale))
+    shared, own, _ = spread_of(OFFSET.name, presumed, STATISTICS, configuration)
+    offset = hypot(shared, own)
+    return (speed, turn, bias, curvature, offset), (speed, gyro_scale, gyro_bias, 0.0, offset), start_bias
+
+
+def _make_seed(*values: int | str) -> int:
+    """Return a seed that follows from the robot and the time, so that the estimate stays a pure function."""
+    return int.from_bytes(blake2b(ascii(values).encode(), digest_size=8).digest(), "little")
