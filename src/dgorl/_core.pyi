@@ -809,9 +809,9 @@ class TrackerRun:
     def restart(self, members: Sequence[bool], parameters: Sequence[bool], keeps_world: bool = True) -> Tracker:
         """Return a tracker that starts from the marginal of the marked members and parameters."""
     def fix_sources(self) -> list[tuple[int, bool, float, float, float, bool, float, tuple[tuple[float, float], ...]]]:
-        """Return each source of fixes as its member, followed by the other fields of ``verdicts.Source``."""
+        """Return each source of fixes as its member, followed by the other fields of ``fix_tests.Source``."""
     def pose_origins(self) -> list[tuple[int, bool, bool, bool]]:
-        """Return each member that a fix has given its pose, followed by the fields of ``verdicts.PoseOrigin``."""
+        """Return each member that a fix has given its pose, followed by the fields of ``fix_tests.PoseOrigin``."""
     def with_source(self, member: int, has_heading: bool) -> Tracker:
         """Return a tracker whose world frame rests on a source of a member's fixes."""
     def with_pose_origin(self, member: int, by_operator: bool, is_awaited: bool) -> Tracker:

@@ -63,7 +63,7 @@ def check_incidents(
             continue
         if with_obstacles and checkpoint.stamp not in blocked:
             blocked[checkpoint.stamp] = _count_recent_ranges(tick)
-        accepted = (each for track in checkpoint.tracks for each in track.verdicts.accepted)
+        accepted = (each for track in checkpoint.tracks for each in track.fix_tests.accepted)
         sources |= {(each.key.robot, each.has_heading): each for each in accepted}
         if with_stalls:
             accidents, end = checkpoint.accidents_after(accidents), tick.stamp

@@ -26,7 +26,7 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.pipeline.steps.check_walls import find_map_faults
 from dgorl.estimator.pipeline.steps.judge_searched import select_blamed
-from dgorl.estimator.pipeline.steps.settle_disputes import find_verdicts, find_wrong_fixes
+from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, find_wrong_fixes
 from dgorl.estimator.pipeline.track_runner import merge_linked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
@@ -48,7 +48,7 @@ class Updates:
     def __init__(self, checkpoint: Checkpoint, view: MeasurementView, *, optimizes: bool = False) -> None:
         self._optimizes = optimizes
         self.checkpoint = checkpoint
-        self._follower = checkpoint.follower(view.configuration)
+        self._runner = checkpoint.runner(view.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks, graphs and particles.
         sensors = replace(
             checkpoint, tracks=(), hypothesis_sets=(), map_searches={}, alone=(), coasting=(), learned={}, events=()
@@ -82,7 +82,7 @@ class Updates:
             with failures.guard(run.track.members):
                 state = run.state(view)
                 states.append(_optimize(step, run, state) if self._optimizes else state)
-        alone = self._follower.run_alone(step, failures)
+        alone = self._runner.run_alone(step, failures)
         tags = [state.tags for state in states]
         for run in alone:
             with failures.guard(run.track.members):
@@ -90,20 +90,20 @@ class Updates:
         if any(tags):
             jumps = add_tag_jumps(jumps, [*runs, *alone], view.configuration)
         coasting = []
-        for run in self._follower.run_coasting(step, failures):
+        for run in self._runner.run_coasting(step, failures):
             with failures.guard(()):
                 coasting.append(run.state(view))
         suspects = frozenset(key for run in runs for key in run.aside)
         for each in checkpoint.hypothesis_sets:
             with failures.guard(each.segments):
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
-        verdicts = find_verdicts(runs)
-        world = self._follower.outcome_at(now).world.conclude(now)
-        wrong_fixes = find_wrong_fixes(checkpoint, verdicts, view, now)
+        tests = find_fix_tests(runs)
+        world = self._runner.outcome_at(now).world.conclude(now)
+        wrong_fixes = find_wrong_fixes(checkpoint, tests, view, now)
         ignored_poses = find_ignored_poses(world, checkpoint.members, now)
         return changed(
             self._team,
-            verdicts=verdicts,
+            fix_tests=tests,
             world=world,
             faults=(*checkpoint.radios.faults, *wrong_fixes, *ignored_poses, *find_map_faults(world)),
             merged=tuple(states),
@@ -118,14 +118,14 @@ class Updates:
     def _follow(self, step: Step, failures: Failures) -> tuple[list[Run], Mapping[tuple[str, str], int]]:
         """Return the tracks at the time of ``step``, and how often each pair has jumped by then."""
         checkpoint = self.checkpoint
-        follower = self._follower
+        runner = self._runner
         view = step.view
         now = step.now
-        runs = follower.run(step, failures)
-        jumps = add_jumps(checkpoint, follower.outcome_at(now), runs, view.configuration.status)
-        if follower.may_merge(step, runs):
+        runs = runner.run(step, failures)
+        jumps = add_jumps(checkpoint, runner.outcome_at(now), runs, view.configuration.status)
+        if runner.may_merge(step, runs):
             ended = [run.conclude() for run in runs]
-            tracks, _ = merge_linked(view, ended, follower.low, now, checkpoint.robots.valid_from)
+            tracks, _ = merge_linked(view, ended, runner.low, now, checkpoint.robots.valid_from)
             before = [*(track.component for track in ended), *checkpoint.untracked_components]
             jumps = count_jumps(jumps, before, [track.component for track in tracks], view.configuration.status)
             runs = [track.run(view, (), now) for track in tracks]
@@ -160,7 +160,7 @@ def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
         optimum = team_state(step.view.with_sensors(sensors), component, component.start, step.now)
     except Undetermined:  # The tracker's poses are then the only ones.
         return tracked
-    if sources := run.verdicts.accepted:
+    if sources := run.fix_tests.accepted:
         optimum = _align(optimum, tracked, max(sources, key=attrgetter("stamp")).key)
     return _widen(optimum, tracked)
 

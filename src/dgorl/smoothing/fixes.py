@@ -27,7 +27,7 @@ class AcceptedFixes:
         """The poses from an operator that have agreed with the estimate."""
 
     def note(self, checkpoint: Checkpoint) -> None:
-        """Record a checkpoint. One that moves the world or removes a robot also takes back earlier verdicts."""
+        """Record a checkpoint. One that moves the world or removes a robot also takes back earlier results."""
         if checkpoint.world.moved_by:
             self._stamps.clear()
             self._operated.clear()
@@ -42,8 +42,8 @@ class AcceptedFixes:
             if since == checkpoint.stamp:
                 self._stamps.pop(robot, None)
         for track in checkpoint.tracks:
-            self._operated = dict.fromkeys(track.verdicts.by_operator, checkpoint.stamp) | self._operated
-            for source in track.verdicts.accepted:
+            self._operated = dict.fromkeys(track.fix_tests.by_operator, checkpoint.stamp) | self._operated
+            for source in track.fix_tests.accepted:
                 if source.key not in track.unconfirmed:
                     self._stamps.setdefault(source.key.robot, set()).add(source.stamp)
 

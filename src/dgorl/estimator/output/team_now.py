@@ -28,7 +28,7 @@ from dgorl.estimator.output.world_candidates import Candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.fix_tests import Verdicts
+from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.world.frame import WorldFrame
 from dgorl.runtime.deferred import Deferring, deferrable
@@ -86,8 +86,8 @@ class TeamNow(Deferring):
     """The coarse poses of the components that have parted, newest first."""
     faults: tuple[SensorFault, ...] = ()
     """The radios that are silent at the underlying checkpoint, and the fixes that are wrong now."""
-    verdicts: Verdicts = field(default_factory=Verdicts)
-    """The tracker's verdicts on the sources of fixes."""
+    fix_tests: FixTests = field(default_factory=FixTests)
+    """The tracker's tests of the fixes."""
     world: WorldFrame = field(default_factory=WorldFrame)
     """The record of the world frame."""
     events: tuple[Event, ...] = ()

@@ -68,7 +68,7 @@ class RobotView:
         self._now = now
         self._own = view.segment_at(robot, now)
         self._stalled = team.stalled
-        self._unsupported = team.verdicts.unsupported
+        self._unsupported = team.fix_tests.unsupported
         own = self._own.key if self._own is not None else None
         self.testimony = hear_witnesses(team, robot, own, now)
         """What speaks for and against the ego's world pose."""
@@ -120,7 +120,7 @@ class RobotView:
         if state is None or self._own is None:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
-        unconfirmed = state.unconfirmed - self._team.verdicts.vouched_for
+        unconfirmed = state.unconfirmed - self._team.fix_tests.vouched_for
         if fault := self.testimony.reason or self._lacking_confirmation(self._own, unconfirmed):
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)

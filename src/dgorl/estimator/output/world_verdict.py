@@ -58,29 +58,29 @@ def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float
     """Return the testimony on the world pose of a robot's segment at ``now`` seconds. The gravest objection decides."""
     if key is None:
         return Testimony(WorldStatus.NO_POSE, robot)
-    verdicts = team.verdicts
-    links = verdicts.links.get(key, LinkSupport())
+    tests = team.fix_tests
+    links = tests.links.get(key, LinkSupport())
     pose = team.world.operator_poses.get(key)
-    ranges = Witness.ANCHORS if verdicts.is_surveyed else Witness.PEERS
+    ranges = Witness.ANCHORS if tests.is_surveyed else Witness.PEERS
     walls = team.world.walls.get(key)
     is_awaited = any(key in state.unconfirmed for state in team.merged)
     has_wrong_fixes = any(fault.sensor == FIX and fault.robot == robot for fault in team.faults)
-    if key in verdicts.vouched_for:  # An operator's word counts, unless the ranges object to it.
+    if key in tests.vouched_for:  # An operator's word counts, unless the ranges object to it.
         is_doubted = links.object_at(now) and not (pose is not None and pose.is_repeated)
     else:  # Without any link, nothing will ever be known beyond the saved pose.
         is_doubted = links.is_measured_at(now)
     objections = [
         (key in team.suspects or key in team.excluded, WorldStatus.INCONSISTENT, ranges),
-        (verdicts.disputes(key), WorldStatus.FIX_DISPUTED, Witness.FIXES),
+        (tests.disputes(key), WorldStatus.FIX_DISPUTED, Witness.FIXES),
         (pose is not None and pose.is_disputed, WorldStatus.POSE_DISPUTED, Witness.OPERATOR),
         (key in team.world.off_map, WorldStatus.MAP_DISPUTED, Witness.WALLS),
         (is_awaited and is_doubted, WorldStatus.UNCONFIRMED, ranges if links.object_at(now) else None),
-        (has_wrong_fixes or key in verdicts.rejected, WorldStatus.USABLE, Witness.FIXES),
+        (has_wrong_fixes or key in tests.rejected, WorldStatus.USABLE, Witness.FIXES),
         (walls is not None and walls.is_doubted, WorldStatus.USABLE, Witness.WALLS),
     ]
     status = next((status for applies, status, _ in objections if applies), WorldStatus.USABLE)
     witnesses = dict.fromkeys(witness for applies, _, witness in objections if applies and witness is not None)
-    culprit = verdicts.objecting[0].key if status is WorldStatus.FIX_DISPUTED and verdicts.is_world_disputed else key
+    culprit = tests.objecting[0].key if status is WorldStatus.FIX_DISPUTED and tests.is_world_disputed else key
     return Testimony(status, culprit.robot, _find_support(team, key, links), tuple(witnesses))
 
 
@@ -88,7 +88,7 @@ def _find_support(team: TeamNow, key: SegmentKey, links: LinkSupport) -> dict[Wi
     pose = team.world.operator_poses.get(key)
     walls = team.world.walls.get(key)
     stamps = {
-        Witness.FIXES: max((each.stamp for each in team.verdicts.accepted if each.key == key), default=-inf),
+        Witness.FIXES: max((each.stamp for each in team.fix_tests.accepted if each.key == key), default=-inf),
         Witness.OPERATOR: pose.fix.stamp if pose is not None and not pose.is_disputed else -inf,
         Witness.ANCHORS: links.anchor_at,
         Witness.PEERS: links.peer_at,

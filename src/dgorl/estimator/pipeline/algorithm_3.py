@@ -28,7 +28,7 @@ from dgorl.estimator.pipeline.steps.judge_tracked import (
 from dgorl.estimator.pipeline.steps.localize_on_map import place_on_map, search_on_map
 from dgorl.estimator.pipeline.steps.restore_survey import restore_survey
 from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
-from dgorl.estimator.pipeline.steps.settle_disputes import find_verdicts, settle_disputes
+from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settle_disputes
 from dgorl.estimator.pipeline.steps.split import continue_coasting, part_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.pipeline.steps.verify import run_challenges
@@ -79,7 +79,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
         challenged = run_challenges(report_doubts(calibrated, given, step), given, step, failures)
-        settled = settle_disputes(challenged, find_verdicts(followed.runs), view.given.fix_patience)
+        settled = settle_disputes(challenged, find_fix_tests(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
         surveyed = restore_survey(report_members(parted, given), step)

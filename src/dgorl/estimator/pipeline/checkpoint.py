@@ -14,7 +14,7 @@ from dgorl.estimator.integrity.life_cycle.robots import Robots
 from dgorl.estimator.integrity.silence.radios import Radios
 from dgorl.estimator.optimization.calibration.priors import typical_rssi_noise
 from dgorl.estimator.optimization.graph.component import Component
-from dgorl.estimator.pipeline.track_runner import Follower, left_out_of
+from dgorl.estimator.pipeline.track_runner import TrackRunner, left_out_of
 from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
@@ -78,7 +78,7 @@ class Checkpoint:
     events: tuple[Event, ...] = field(default=(), compare=False)
     """The decisions within the stored history, oldest first."""
     _sensors: list[Sensors] = field(default_factory=list, init=False, repr=False, compare=False)
-    _follower: list[Follower] = field(default_factory=list, init=False, repr=False, compare=False)
+    _runner: list[TrackRunner] = field(default_factory=list, init=False, repr=False, compare=False)
 
     @property
     def components(self) -> tuple[Component, ...]:
@@ -106,7 +106,7 @@ class Checkpoint:
         return [each.hypotheses[0].component for each in self.hypothesis_sets]
 
     def with_accidents_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
-        """Return the checkpoint with the verdict of some tracks, and no accidents before ``horizon`` seconds."""
+        """Return the checkpoint with the accidents of some tracks, and no accidents before ``horizon`` seconds."""
         tracked = {robot: own for track in tracks for robot, own in track.accidents.items()}
         accidents = revise_accidents(self.accidents, tracked, kept=horizon, settled=self._settled, now=self.stamp)
         return replace(self, accidents=accidents)
@@ -137,13 +137,13 @@ class Checkpoint:
         """The tracker no longer revises the accidents that have ended before this time in seconds."""
         return self.stamp - STATISTICS.filter.accident_memory_s
 
-    def follower(self, configuration: Configuration) -> Follower:
-        """Return what follows the tracks from this checkpoint on. It keeps the work that its callers share."""
-        if not self._follower:
+    def runner(self, configuration: Configuration) -> TrackRunner:
+        """Return what runs the tracks from this checkpoint on. It keeps the work that its callers share."""
+        if not self._runner:
             low = window_start(self.stamp, configuration.window)
-            follower = Follower(self.stamp, self.tracks, low, self.robots, self.world, self.alone, self.coasting)
-            self._follower.append(follower)
-        return self._follower[0]
+            runner = TrackRunner(self.stamp, self.tracks, low, self.robots, self.world, self.alone, self.coasting)
+            self._runner.append(runner)
+        return self._runner[0]
 
     def applied_to(self, view: MeasurementView) -> MeasurementView:
         """Return the view with the sensor models of this checkpoint."""

@@ -42,7 +42,7 @@ class CheckpointCache:
         if since == inf:
             return
         for checkpoint in self._checkpoints.values():
-            checkpoint.follower(self._store.configuration).invalidate(since)
+            checkpoint.runner(self._store.configuration).invalidate(since)
         if (
             self._ego is not None
             and self._store.view.exceeds_neighborhood
@@ -103,7 +103,7 @@ class CheckpointCache:
             self._checkpoints[checkpoint.stamp] = checkpoint
             for stamp, older in self._checkpoints.items():
                 if stamp < checkpoint.stamp:
-                    older.follower(self._store.configuration).free()
+                    older.runner(self._store.configuration).free()
         return checkpoint
 
     def _restore(self, restoration: Restoration) -> Checkpoint:

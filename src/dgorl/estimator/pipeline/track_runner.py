@@ -1,4 +1,4 @@
-"""Follows the tracks of a checkpoint to a later time, and merges the components that relative poses link."""
+"""Runs the tracks of a checkpoint to a later time, and merges the components that relative poses link."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ from dgorl.estimator.world.frame import WorldFrame
 
 
 @dataclass
-class Follower:
-    """Follows the ``tracks`` of the checkpoint at ``stamp`` seconds. Its updates and the next checkpoint share it.
+class TrackRunner:
+    """Runs the ``tracks`` of the checkpoint at ``stamp`` seconds. Its updates and the next checkpoint share it.
 
     The sliding window begins at ``low`` seconds.
     """

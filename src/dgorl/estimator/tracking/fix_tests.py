@@ -1,4 +1,4 @@
-"""The tracker's verdicts on the sources of fixes, and which world poses they put in doubt."""
+"""The tracker's tests of the fixes, and which world poses they put in doubt."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class LinkSupport(NamedTuple):
         return self.is_measured_at(now) and not self.is_agreed
 
 
-class Verdicts(NamedTuple):
+class FixTests(NamedTuple):
     """The sources of one track whose last fix was ``accepted``, however long ago, and those that are ``wrong`` now."""
 
     accepted: Sequence[Source] = ()
@@ -113,8 +113,8 @@ class Verdicts(NamedTuple):
         return frozenset(each.key for each in self.objecting if each.is_alone)
 
 
-def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> Verdicts:
-    """Return the verdicts of a tracker's run at ``now`` seconds."""
+def read_fix_tests(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> FixTests:
+    """Return the test results of a tracker's run at ``now`` seconds."""
     sources = [Source(members[row[0]], *row[1:]) for row in core.fix_sources()]
     current = [each for each in sources if now - each.stamp <= STATISTICS.filter.fix_pause_s]
     accepted = [each for each in sources if each.wrong_s < 0.0 and each.degraded_since == inf]
@@ -123,4 +123,4 @@ def read_verdicts(core: _core.TrackerRun, members: Sequence[SegmentKey], now: fl
     pose_origins = {members[row[0]]: PoseOrigin(*row[1:]) for row in core.pose_origins()}
     rejected = {each.key: each for each in sources if each.has_heading and each.wrong_s >= 0.0}
     links = {members[k]: LinkSupport(*row) for k, row in enumerate(core.link_support())}
-    return Verdicts(accepted, wrong, is_surveyed, degraded, pose_origins, rejected, links)
+    return FixTests(accepted, wrong, is_surveyed, degraded, pose_origins, rejected, links)

@@ -33,7 +33,7 @@ from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
-from dgorl.estimator.tracking.fix_tests import Verdicts, read_verdicts
+from dgorl.estimator.tracking.fix_tests import FixTests, read_fix_tests
 from dgorl.estimator.tracking.model import TrackerModel
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.runtime.deferred import cached
@@ -127,9 +127,9 @@ class Track:
         return loaded
 
     @cached
-    def verdicts(self) -> Verdicts:
-        """The verdicts on the sources of its fixes."""
-        return read_verdicts(self.core.start(), self.members, self.stamp, is_surveyed=self.model.is_surveyed)
+    def fix_tests(self) -> FixTests:
+        """The results of testing its fixes."""
+        return read_fix_tests(self.core.start(), self.members, self.stamp, is_surveyed=self.model.is_surveyed)
 
     def load(self, view: MeasurementView, links: Sequence[Link]) -> _core.Component:
         """Return the component in the core, with the last poses, whose residuals an estimate's graph shows."""
@@ -324,9 +324,9 @@ class Run:
         return {(min(names[a], names[b]), max(names[a], names[b])): count for a, b, count in self.core.jumps()}
 
     @property
-    def verdicts(self) -> Verdicts:
-        """The verdicts on the sources of its fixes."""
-        return read_verdicts(self.core, self.track.members, self.stamp, is_surveyed=self.track.model.is_surveyed)
+    def fix_tests(self) -> FixTests:
+        """The results of testing its fixes."""
+        return read_fix_tests(self.core, self.track.members, self.stamp, is_surveyed=self.track.model.is_surveyed)
 
     @cached
     def misfit(self) -> tuple[float, float]:

@@ -15,7 +15,7 @@ from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
 from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, Sources
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.fix_tests import Verdicts
+from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.walls.record import WallRecord
 from dgorl.measurements import Fix
@@ -112,11 +112,11 @@ class WorldFrame:
         sources = self.sources.after(SourceEvidence.WORLD_MOVED, (key.robot for key in self.relocated), now)
         return replace(self, sources=sources, replaced_at=now)
 
-    def after_dispute(self, verdicts: Verdicts, now: float) -> WorldFrame:
+    def after_dispute(self, tests: FixTests, now: float) -> WorldFrame:
         """Return the record after a lost dispute. The sources that supported the old world frame are distrusted."""
         sources = self.sources.after(SourceEvidence.WORLD_MOVED, self.sources.records, now)
-        sources = sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in verdicts.accepted), now)
-        moved_by = tuple(sorted({each.key.robot for each in verdicts.objecting}))
+        sources = sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in tests.accepted), now)
+        moved_by = tuple(sorted({each.key.robot for each in tests.objecting}))
         return replace(self, sources=sources, replaced_at=now, moved_by=moved_by)
 
 

@@ -48,7 +48,7 @@ def test_only_what_a_proposal_has_ignored_widens_it(origin, changes, variances):
 def test_poses_from_fixes_can_await_the_ranges(is_awaited):
     _, view, (r1, _, _) = tracked_team()
     track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_awaited=is_awaited))
-    assert [each.key for each in track.verdicts.accepted] == [r1]
+    assert [each.key for each in track.fix_tests.accepted] == [r1]
     assert track.unconfirmed == ({r1} if is_awaited else set())
 
 
@@ -68,7 +68,7 @@ def test_a_robot_that_drove_while_it_seemed_to_be_off_is_not_readmitted(monkeypa
     monkeypatch.setattr(type(view), "has_driven_unseen", lambda _, key, *__: key == r2)
     step = Step.at(replace(view, absences={"r2": None}), 11.0)
     with collect_events(11.0) as events:
-        (run,) = replace(checkpoint).follower(view.given).run(step, Failures())
+        (run,) = replace(checkpoint).runner(view.given).run(step, Failures())
     assert run.track.component.segments == (r1, r3)
     assert [(each.robots, *each.words) for each in events] == [(("r2",), "removal", "has_driven", "")]
 

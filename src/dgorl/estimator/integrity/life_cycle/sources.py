@@ -21,7 +21,7 @@ class SourceState(Enum):
 
 
 class SourceEvidence(Enum):
-    """What the tracker's verdicts can show about the fixes of a robot."""
+    """What the tracker's tests can show about the fixes of a robot."""
 
     CONTESTED = auto()
     """They are rejected, either together with most others or by their robot's odometry alone."""

@@ -51,7 +51,7 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     track = find_track_of(checkpoint.tracks, WORLD_KEY)
     if track is None:
         return replace(checkpoint, world=replace(checkpoint.world, walls=records, off_map=frozenset()))
-    sources = find_current_sources(step, track.verdicts)
+    sources = find_current_sources(step, track.fix_tests)
     poses, covariance = track.graph_state(step.view)
     for k, key in enumerate(track.component.segments):
         if key in records and key not in checkpoint.robots.inconsistent:
@@ -60,7 +60,7 @@ def check_walls(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     refuted = {key for key, each in records.items() if each.is_refuted and key in track.paths}
     withdrawn = {key for key in refuted if not _is_supported(checkpoint, track, key, sources, records)}
     off_map = refuted - withdrawn
-    if sources and not track.verdicts.is_surveyed and _is_frame_refuted(sources, records):
+    if sources and not track.fix_tests.is_surveyed and _is_frame_refuted(sources, records):
         off_map = records.keys() & track.paths.keys()
     contacts = max((len(records[key].contacts) for key in withdrawn), default=0)
     records |= {key: records[key]._replace(jumps=None) for key in withdrawn}
@@ -149,7 +149,7 @@ def _is_supported(
     """Return whether the map may be wrong instead of a robot's pose. A new search would find the same pose again."""
     if key in sources or any(records[each].is_doubted for each in sources & records.keys()):
         return True
-    links = track.verdicts.links[key]
+    links = track.fix_tests.links[key]
     has_anchors = checkpoint.stamp - links.anchor_at <= STATISTICS.filter.fix_pause_s
     return has_anchors and links.is_agreed and checkpoint.robots[key].state is State.PROVEN
 
@@ -162,9 +162,9 @@ def side_with_source(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float],
     localizer does not notice. Peers that the ranges have proven and the walls have confirmed are as good a witness.
     """
     track = find_track_of(checkpoint.tracks, WORLD_KEY)
-    if not onsets or track is None or track.verdicts.is_surveyed:
+    if not onsets or track is None or track.fix_tests.is_surveyed:
         return checkpoint
-    sources = find_current_sources(step, track.verdicts)
+    sources = find_current_sources(step, track.fix_tests)
     confirmed = {key for key, each in checkpoint.world.walls.items() if each.is_confirmed and key in track.paths}
     if len(sources) != 1 or not sources <= confirmed & onsets.keys():
         return checkpoint

@@ -70,7 +70,7 @@ def _find_hubs(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Componen
 
 
 def _rests_on_fixes(track: Track) -> bool:
-    return bool(track.verdicts.accepted or track.verdicts.pose_origins)
+    return bool(track.fix_tests.accepted or track.fix_tests.pose_origins)
 
 
 def _has_same_frame(hypothesis_set: HypothesisSet, components: Sequence[Component]) -> bool:

@@ -60,7 +60,7 @@ def report_members(checkpoint: Checkpoint, given: Set[SegmentKey]) -> Checkpoint
 def report_faults(
     checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float], evidence_nats: Mapping[SegmentKey, float]
 ) -> Checkpoint:
-    """Report the verdict of the tracker's fault test: when each fault began, and its log likelihood ratio."""
+    """Report the result of the tracker's fault test: when each fault began, and its log likelihood ratio."""
     robots = checkpoint.robots
     suspects = robots.in_state(State.SUSPECTED)
     lasting = {key for key, onset in onsets.items() if suspects.get(key) == onset}

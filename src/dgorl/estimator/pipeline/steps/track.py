@@ -46,11 +46,11 @@ class Followed(NamedTuple):
 
 def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Followed:
     """Run the tracker from a checkpoint to the time of ``step``."""
-    follower = previous.follower(step.view.given)
-    runs = follower.run(step, failures)
-    alone = follower.run_alone(step, failures)
-    coasting = follower.run_coasting(step, failures)
-    return Followed(runs, [run.conclude() for run in runs], alone, coasting, follower.outcome_at(step.now))
+    runner = previous.runner(step.view.given)
+    runs = runner.run(step, failures)
+    alone = runner.run_alone(step, failures)
+    coasting = runner.run_coasting(step, failures)
+    return Followed(runs, [run.conclude() for run in runs], alone, coasting, runner.outcome_at(step.now))
 
 
 def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:

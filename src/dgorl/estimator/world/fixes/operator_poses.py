@@ -149,22 +149,22 @@ class _Witnesses(NamedTuple):
         cls, step: Step, world: Track, key: SegmentKey, walls: Mapping[SegmentKey, WallRecord], pose: Fix
     ) -> _Witnesses:
         sources = find_healthy_sources(step, world, walls, pose)
-        links = world.verdicts.links[key]
+        links = world.fix_tests.links[key]
         if key in sources:  # A carried robot's localizer may not notice that, but the ranges do.
             is_refuted = links.object_at(step.now)
             return cls(True, not is_refuted, is_refuted or len(sources) > 1)
-        are_healthy = bool(sources) or world.verdicts.is_surveyed
+        are_healthy = bool(sources) or world.fix_tests.is_surveyed
         return cls(are_healthy, are_healthy and links.is_agreed, are_healthy)
 
 
 def _has_sound_world_pose(track: Track, key: SegmentKey) -> bool:
     """Return whether a robot has a world pose that is neither in doubt, nor only an operator's earlier attempt."""
-    verdicts = track.verdicts
-    if key in track.suspects or verdicts.disputes(key):
+    tests = track.fix_tests
+    if key in track.suspects or tests.disputes(key):
         return False
-    if key in verdicts.by_operator and not verdicts.pose_origins[key].has_moved and not verdicts.accepted:
+    if key in tests.by_operator and not tests.pose_origins[key].has_moved and not tests.accepted:
         return False
-    return key not in track.unconfirmed - verdicts.vouched_for
+    return key not in track.unconfirmed - tests.vouched_for
 
 
 def _compare(step: Step, track: Track, key: SegmentKey, fix: Fix) -> _Comparison:

@@ -69,7 +69,7 @@ def relocate(
 
 
 def _rests_on_source(track: Track, key: SegmentKey) -> bool:
-    pose_origin = track.verdicts.pose_origins.get(key)
+    pose_origin = track.fix_tests.pose_origins.get(key)
     return pose_origin == PoseOrigin(by_operator=False, has_moved=False, was_off=False)
 
 
@@ -95,8 +95,8 @@ def _moves_alone(step: Step, track: Track, key: SegmentKey, proven: Set[SegmentK
     assert covariance is not None
     if covariance.diagonal()[3 * keys.index(key) + 2] > FIXES.heading_sigma_rad**2:
         return True
-    verdicts = track.verdicts
-    if not {*verdicts.pose_origins, *(each.key for each in verdicts.accepted)} - {key}:
+    tests = track.fix_tests
+    if not {*tests.pose_origins, *(each.key for each in tests.accepted)} - {key}:
         return False
-    rests_on_fix = key in verdicts.pose_origins and not verdicts.pose_origins[key].has_moved and key not in proven
+    rests_on_fix = key in tests.pose_origins and not tests.pose_origins[key].has_moved and key not in proven
     return rests_on_fix or not any(key in pair for pair in recent_contacts(step.view, step.now))

@@ -8,16 +8,16 @@ from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
-from dgorl.estimator.tracking.fix_tests import Source, Verdicts
+from dgorl.estimator.tracking.fix_tests import FixTests, Source
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.tuning import FIXES
 from dgorl.estimator.world.walls.record import WallRecord
 from dgorl.measurements import Fix
 
 
-def find_current_sources(step: Step, verdicts: Verdicts) -> set[SegmentKey]:
+def find_current_sources(step: Step, tests: FixTests) -> set[SegmentKey]:
     """Return the robots whose last fix was accepted, and is recent or has been followed by no travel."""
-    return {each.key for each in verdicts.accepted if _is_current(step, each)}
+    return {each.key for each in tests.accepted if _is_current(step, each)}
 
 
 def find_healthy_sources(
@@ -27,13 +27,13 @@ def find_healthy_sources(
 
     The localizer of its robot gets an operator's ``pose`` too. If it has jumped with that pose, its past counts.
     """
-    verdicts = track.verdicts
-    followers = {key for key, each in verdicts.rejected.items() if _has_followed(each, pose)}
+    tests = track.fix_tests
+    followers = {key for key, each in tests.rejected.items() if _has_followed(each, pose)}
     doubted = {key for key, each in walls.items() if each.is_doubted}
-    sound = (find_current_sources(step, verdicts) | followers) - doubted - track.unconfirmed
-    linked = {key for key in sound if verdicts.links[key].is_agreed}
+    sound = (find_current_sources(step, tests) | followers) - doubted - track.unconfirmed
+    linked = {key for key in sound if tests.links[key].is_agreed}
     confirmed = {key for key in sound if key in walls and walls[key].is_confirmed}
-    return (confirmed | linked if len(linked) + verdicts.is_surveyed > 1 else confirmed) - track.suspects
+    return (confirmed | linked if len(linked) + tests.is_surveyed > 1 else confirmed) - track.suspects
 
 
 def _has_followed(source: Source, pose: Fix) -> bool:
