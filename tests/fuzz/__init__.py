@@ -1,1 +1,1 @@
-"""Fuzz tests of the message decoders."""
+"""Fuzz tests of the message decoders, the bag readers and the journal reader."""

@@ -5,10 +5,8 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
-import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import closing
 from dataclasses import replace
 from itertools import pairwise, takewhile
 from pathlib import Path
@@ -27,12 +25,13 @@ from dgorl.protocol.bundles.bundle import Ranges
 from dgorl.protocol.journal.companions import MARK, WAL, companion_size, find_companion
 from dgorl.protocol.journal.failures import is_environmental
 from dgorl.protocol.journal.journal import LIMIT
-from dgorl.protocol.journal.read import COPY_ADVICE, Contents, connect_read_only, contents
+from dgorl.protocol.journal.read import COPY_ADVICE, Contents, contents
 from dgorl.protocol.journal.schema import hexadecimal, is_journal
 
 AREA = "journal"
 MIN_FREE_BYTES = 2 * LIMIT
 """Less free disk space than this many bytes is reported as a problem."""
+SET_ASIDE = "the agent will move it aside at its next start, and begin a new journal"
 
 
 def check_journal(
@@ -50,13 +49,12 @@ def check_journal(
         yield problem(AREA, f"{path}: not a journal", "give the file that the agent's --journal option names")
         return
     try:
-        with closing(connect_read_only(path)) as database:
-            said = [str(row[0]) for row in database.execute("PRAGMA quick_check(3)")]
-        if said != ["ok"]:
-            raise sqlite3.DatabaseError("; ".join(" ".join(line.split()) for line in said))
         found = contents(path)
-    except (sqlite3.Error, LogError) as error:
+    except LogError as error:
         yield _unreadable(path, error)
+        return
+    if found.damage:
+        yield problem(AREA, f"{path}: damaged: {found.damage}", SET_ASIDE)
         return
     size = sum(companion_size(path, suffix) for suffix in ("", WAL))
     used = "in use by an agent" if _locked(path) else "no agent has it open"
@@ -89,12 +87,11 @@ def check_journal(
         yield problem(AREA, f"{free / 2**20:.0f} MiB are left on its disk", advice)
 
 
-def _unreadable(path: Path, error: sqlite3.Error | LogError) -> Finding:
+def _unreadable(path: Path, error: LogError) -> Finding:
     cause = str(error).removeprefix(f"{path}: ")
     if is_environmental(error.__cause__ or error):
         return problem(AREA, f"{path}: {cause}", "check the free space and the permissions of its folder")
-    advice = "the agent will move it aside at its next start, and begin a new journal"
-    return problem(AREA, f"{path}: damaged: {cause}", advice)
+    return problem(AREA, f"{path}: damaged: {cause}", SET_ASIDE)
 
 
 def _updates(found: Contents) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from dgorl.io.text import as_dict, counted
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.measurements import WORLD, Start
 from dgorl.protocol.bundles.bundle import Bundle, Name
-from dgorl.protocol.journal.read import COPY_ADVICE, Contents, RecordedRun, contents
+from dgorl.protocol.journal.read import COPY_ADVICE, DAMAGE_ADVICE, Contents, RecordedRun, contents
 from dgorl.protocol.releases import Settings, difference
 from dgorl.sensing.corrections import split_corrections
 
@@ -66,6 +66,8 @@ def journal_as_log(path: Path, journal: Contents) -> Log:
 
 def _doubt_completeness(journal: Contents) -> str:
     """Return why the journal lacks its end or may lack it, with the remedy. The text is empty for a whole one."""
+    if journal.damage:
+        return f"the journal is damaged, so entries may be missing or wrong: {journal.damage}; {DAMAGE_ADVICE}"
     if journal.missing_end:
         return f"{journal.missing_end}; {COPY_ADVICE}"
     if not journal.has_mark:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError
 from dgorl.logs.bags.fields import MESSAGE, PLAIN
-from dgorl.logs.bags.message_types import BULK_TYPES, PX4_ODOMETRY
+from dgorl.logs.bags.message_types import BULK_TYPES, PX4_ODOMETRY, STANDARD_TYPES
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
@@ -38,18 +38,22 @@ def known_types(msgs: Path | None) -> Typestore:
 def types_of(stored: Iterable[tuple[str, str]], msgs: Path | None) -> Typestore:
     """Return the types of one bag file, given the name and stored definition of each.
 
-    A stored definition takes precedence. One that cannot be parsed, such as that of a service, leaves its type
-    undefined. Raises LogError for a ``.msg`` file that cannot be parsed.
+    A stored definition takes precedence, unless it lacks a field that the readers expect of a standard type. One that
+    cannot be parsed, such as that of a service, leaves its type undefined. Raises LogError for a ``.msg`` file that
+    cannot be parsed.
     """
     from rosbags.typesys import Stores, get_types_from_msg, get_typestore
 
     names, parsed = set[str](), dict[str, Any]()
+    standard = known_types(msgs).fielddefs
+    expected = _with_dependencies(STANDARD_TYPES, standard)
     for name, text in stored:
         names.add(name)
         if text and name not in BULK_TYPES:
             with suppress(Exception):  # The parser raises several unrelated exception types.
-                parsed |= _parse(name, text)
-    types, available = get_typestore(Stores.EMPTY), {**known_types(msgs).fielddefs, **parsed}
+                found = _parse(name, text)
+                parsed |= {kind: each for kind, each in found.items() if _has_fields_of(each, expected.get(kind))}
+    types, available = get_typestore(Stores.EMPTY), {**standard, **parsed}
     # Registering a type generates code, so the standard types are registered only if something may refer to them.
     types.register(available if msgs is not None else _with_dependencies(names, available))
     if msgs is not None:
@@ -67,6 +71,11 @@ def define(types: Typestore, msgs: Path, wanted: Collection[str]) -> None:
     packages = {name.partition("/")[0] for name in set(wanted) - types.fielddefs.keys()}
     for file in sorted(msgs.rglob("*.msg")):
         _register(types, file, packages)
+
+
+def _has_fields_of(definition: Any, standard: Any | None) -> bool:
+    """Return whether a definition has each field of the ``standard`` one. Releases of ROS only add fields to these."""
+    return standard is None or all(field in definition[1] for field in standard[1])
 
 
 def _with_dependencies(names: Iterable[str], available: Mapping[str, Any]) -> dict[str, Any]:

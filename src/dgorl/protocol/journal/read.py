@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
+from math import isfinite
 from pathlib import Path
 
 import msgspec
@@ -20,6 +21,7 @@ from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.bundles.wire import content, peek, unwrap_bundle
 from dgorl.protocol.journal.companions import MARK, PENDING, WAL, companion_size, find_companion
+from dgorl.protocol.journal.failures import is_environmental
 from dgorl.protocol.journal.file import MarkState, read_mark
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile
 from dgorl.protocol.journal.schema import (
@@ -38,6 +40,7 @@ from dgorl.sensing.faults import SensorFault
 COPY_ADVICE = (
     f"copy the journal together with its {WAL}, {PENDING} and {MARK} files, preferably after stopping the agent"
 )
+DAMAGE_ADVICE = "copy the journal from the robot again, or use that of a peer"
 
 
 @dataclass(frozen=True)
@@ -67,7 +70,8 @@ class Contents:
     ``runs`` has one item per start of the agent. ``bundles`` holds all bundles, including those that the
     estimator never received. ``dropped`` is the number of old entries that were deleted to save space.
     ``faults`` are those that the agent found in its own sensors. ``missing_end`` explains that the files lack
-    the newest entries, and ``has_mark`` says whether that could be checked.
+    the newest entries, and ``has_mark`` says whether that could be checked. ``damage`` describes a damaged database
+    whose remaining entries could be read.
     """
 
     path: Path
@@ -79,6 +83,7 @@ class Contents:
     faults: tuple[SensorFault, ...] = ()
     missing_end: str = ""
     has_mark: bool = True
+    damage: str = ""
 
 
 def contents(path: str | Path) -> Contents:
@@ -86,7 +91,7 @@ def contents(path: str | Path) -> Contents:
     path = Path(path)
     try:
         with closing(connect_read_only(path)) as database:
-            found = _contents(path, database)
+            found = replace(_contents(path, database), damage=_find_damage(path, database))
     except JournalError as error:
         raise LogError(path, None, str(error)) from error
     except (sqlite3.Error, OSError, KeyError, ValueError) as error:
@@ -110,6 +115,27 @@ def connect_read_only(path: Path) -> sqlite3.Connection:
     return database
 
 
+def _find_damage(path: Path, database: sqlite3.Connection) -> str:
+    """Return what is wrong with the pages of the database, or an empty text."""
+    (page_bytes,) = database.execute("PRAGMA page_size").fetchone()
+    # SQLite reads zeros for the missing part of a page, and not all of them upset its own check.
+    if missing := -path.stat().st_size % page_bytes:
+        return f"its last page lacks {counted(missing, 'byte')}"
+    try:
+        said = [str(row[0]) for row in database.execute("PRAGMA quick_check(3)")]
+    except sqlite3.DatabaseError as error:
+        if is_environmental(error):
+            raise
+        return str(error)
+    return "" if said == ["ok"] else "; ".join(" ".join(line.split()) for line in said)
+
+
+def _is_well_formed(kind: object, now: object, body: object) -> bool:
+    """Return whether the columns of an entry have their types. SQLite does not check that when it reads."""
+    has_time = kind != Kind.TICK or (isinstance(now, float) and isfinite(now))
+    return kind in tuple(Kind) and has_time and isinstance(body, bytes)
+
+
 def _contents(path: Path, database: sqlite3.Connection) -> Contents:
     # The files are read in the reverse order of writing, so that a running agent causes no gap between them.
     mark = read_mark(path)
@@ -122,6 +148,8 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
     dropped, previous = 0, 0
     thinner = Thinner()
     for number, kind, now, body in database.execute("SELECT number, kind, now, body FROM entries ORDER BY number"):
+        if not (isinstance(number, int) and number > previous and _is_well_formed(kind, now, body)):
+            raise LogError(path, None, f"the entry after {previous} is damaged; {DAMAGE_ADVICE}")
         dropped, previous = dropped + number - previous - 1, number
         try:
             match kind:
