@@ -21,6 +21,7 @@ from dgorl.logs.bags.files import METADATA, SUFFIX, reporting_damage
 from dgorl.logs.bags.message_types import BULK_TYPES, ODOMETRY, POSES, TF, is_px4_odometry
 from dgorl.logs.bags.naming import robot_name, robots_of_topics
 from dgorl.logs.bags.storage.base import Channel, StorageFile
+from dgorl.logs.bags.storage.ros1 import Ros1File
 
 SESSION_GAP_S = 60.0
 """Recordings that are further apart than this belong to different experiments, or to clocks that were not set."""
@@ -28,6 +29,8 @@ SHARED_FRACTION = 0.75
 """Two recordings of a topic are duplicates if this fraction of the smaller one's messages also occurs in the other."""
 _DATE = re.compile(r"[-_]?\d{4}[-_]\d\d[-_]\d\d[-_T]\d\d[-_]\d\d[-_]\d\d")
 _PART_NUMBER = re.compile(r"_(\d+)$")
+_NUMBER_FIRST = re.compile(rf"\d+_.*{_DATE.pattern}")
+"""From Lyrical on, rosbag2 names a part ``NUMBER_NAME_DATE`` instead of ``NAME_NUMBER``."""
 
 
 @dataclass(eq=False)
@@ -120,9 +123,11 @@ def _recordings(files: Sequence[StorageFile], unread: dict[str, str]) -> list[Re
     """
     groups: dict[Path, list[StorageFile]] = defaultdict(list)
     for file in sorted(files, key=lambda file: file.start):
-        folder, stem = file.name.absolute().parent, SUFFIX.sub("", file.name.name)
-        base = _PART_NUMBER.sub("", _DATE.sub("", stem)) if _part_number(file) is not None else stem
-        groups[folder if (folder / METADATA).exists() or base == folder.name else folder / (base or "bag")].append(file)
+        folder = file.name.absolute().parent
+        base, _ = _split_name(file)
+        is_own_folder = (folder / METADATA).exists() or base == folder.name
+        is_own_folder |= _is_number_first(file) and base == _DATE.sub("", folder.name)
+        groups[folder if is_own_folder else folder / (base or "bag")].append(file)
     recordings = []
     for path, parts in groups.items():
         alone = [Recording(file.name.absolute().with_name(SUFFIX.sub("", file.name.name)), [file]) for file in parts]
@@ -137,9 +142,24 @@ def _recordings(files: Sequence[StorageFile], unread: dict[str, str]) -> list[Re
     return sorted(recordings, key=lambda recording: recording.start)
 
 
+def _is_number_first(file: StorageFile) -> bool:
+    """Return whether a file is named as by Lyrical. ROS 1 also appends a date, but puts no part number first."""
+    return not isinstance(file, Ros1File) and _NUMBER_FIRST.fullmatch(SUFFIX.sub("", file.name.name)) is not None
+
+
+def _split_name(file: StorageFile) -> tuple[str, int | None]:
+    """Return the name of a file's recording, and the number of its part if it has one."""
+    stem = SUFFIX.sub("", file.name.name)
+    if _is_number_first(file):
+        number, _, name = _DATE.sub("", stem).partition("_")
+        return name, int(number)
+    undated = _DATE.sub("", stem)
+    match = _PART_NUMBER.search(undated)
+    return (undated[: match.start()], int(match[1])) if match else (stem, None)
+
+
 def _part_number(file: StorageFile) -> int | None:
-    match = _PART_NUMBER.search(_DATE.sub("", SUFFIX.sub("", file.name.name)))
-    return int(match[1]) if match else None
+    return _split_name(file)[1]
 
 
 def _is_other_session(a: Recording, b: Recording) -> bool:

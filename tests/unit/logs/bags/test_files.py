@@ -194,3 +194,40 @@ def test_an_export_beside_a_bag_is_not_mixed_into_it(tmp_path: Path) -> None:
     log = formats.read(tmp_path)
     assert_whole_team(log)
     assert list(log.unread) == [str(tmp_path / "export.mcap")]
+
+
+def write_lyrical_parts(folder: Path, messages: list[Recorded], name: str, kept: tuple[int, ...] = (0, 1, 2)) -> None:
+    for k in kept:
+        part = [m for m in messages if min((m.log - team.START) // (2 * 10**9), 2) == k]
+        write_file(folder / f"{k}_{name}_2026_06_01-10_00_0{2 * k}.mcap", part)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("folder", "name"), [("{}/run_2", "run_2"), ("{}/rosbag2_2026_06_01-10_00_00", "rosbag2"), ("{}", "a"), (".", "{}")]
+)
+def test_parts_with_their_number_first_form_one_recording(tmp_path: Path, folder: str, name: str) -> None:
+    for robot in ROBOTS:
+        write_lyrical_parts(tmp_path / folder.format(robot), without_namespace(robot), name.format(robot))
+    assert_whole_team(formats.read(tmp_path))
+
+
+def test_a_missing_part_with_its_number_first_is_reported(tmp_path: Path) -> None:
+    write_lyrical_parts(tmp_path, odometry() + ranges(), "run_7", kept=(0, 2))
+    (reason,) = formats.read(tmp_path).unread.values()
+    assert reason.startswith("it is missing; the next file is 2_run_7")
+
+
+@pytest.mark.parametrize("bag_format", ["ros1", "mcap"])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [(b"Vector3 angular", b"Vector3 angumar"), (b"float64 w", b"float32 w"), (b"Point pos", b"Point qos")],
+)
+def test_a_damaged_definition_of_a_standard_type_is_replaced(
+    tmp_path: Path, bag_format: Format, old: bytes, new: bytes
+) -> None:
+    bag = team.write(tmp_path / "run", odometry() + ranges(), bag_format)
+    file = next(bag.glob("*.mcap")) if bag.is_dir() else bag
+    assert old in file.read_bytes()
+    file.write_bytes(file.read_bytes().replace(old, new))
+    assert_whole_team(formats.read(bag))

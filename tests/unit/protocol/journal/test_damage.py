@@ -7,12 +7,15 @@ import multiprocessing
 import os
 import shutil
 import signal
+import sqlite3
 import time
 from pathlib import Path
 from random import Random
 
 import pytest
 
+from dgorl.errors import LogError
+from dgorl.io.text import counted
 from dgorl.protocol.bundles.wire import open_sealed
 from dgorl.protocol.journal import file as journal_file
 from dgorl.protocol.journal.read import contents
@@ -197,3 +200,25 @@ def test_the_journal_survives_20_kills(tmp_path_factory):
 @pytest.mark.slow
 def test_the_journal_survives_100_kills(tmp_path_factory):
     kill_repeatedly(tmp_path_factory.mktemp("on disk") / "r1.journal", 100, seed=2)
+
+
+def test_a_copy_that_lacks_a_part_of_its_last_page_never_passes_for_whole(path):
+    with contextlib.closing(open_journal(path)) as journal:
+        record_updates(journal, 40)
+    whole = path.read_bytes()
+    assert not contents(path).damage
+    for cut in range(1, 4096, 195):
+        path.write_bytes(whole[:-cut])
+        with contextlib.suppress(LogError):
+            found = contents(path)
+            assert (found.damage, found.dropped) == (f"its last page lacks {counted(cut, 'byte')}", 0)
+
+
+@pytest.mark.parametrize("change", ["body = 7", "body = 'text'", "now = NULL", "now = 'soon'", "kind = 9"])
+def test_an_entry_with_a_wrong_type_is_reported_as_damage(path, change):
+    with contextlib.closing(open_journal(path)) as journal:
+        record_updates(journal, 4)
+    with contextlib.closing(sqlite3.connect(path)) as database, database:
+        database.execute(f"UPDATE entries SET {change} WHERE kind = 2")
+    with pytest.raises(LogError, match="is damaged; copy the journal"):
+        contents(path)
