@@ -6,6 +6,7 @@ later for multicast discovery.
 
 from __future__ import annotations
 
+import re
 import socket
 import struct
 import sys
@@ -24,6 +25,8 @@ from dgorl.runtime.backports import StrEnum
 MODES = ("peer", "client")
 ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"
 ANY_PORT = "{protocol}/0.0.0.0:0"
+LOOPBACK_PORT = "{protocol}/127.0.0.1:0"
+_LOOPBACK = re.compile(r"\w+/(127\.|localhost:|\[::1\])")
 ROUTER_PATIENCE_MS = 5000
 
 
@@ -128,6 +131,9 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
     earlier = [address for name, address in sorted(network.addresses.items()) if every or name < robot]
     protocol = "tcp" if network.tls is None else "tls"
     listen = [network.addresses.get(robot, ANY_PORT.format(protocol=protocol))]
+    if robot not in network.addresses and any(map(_LOOPBACK.match, (*earlier, *network.connect))):
+        # Of a wildcard, Zenoh announces only the other addresses, which a computer without a network lacks.
+        listen.append(LOOPBACK_PORT.format(protocol=protocol))
     settings: dict[str, Any] = {
         "mode": network.mode,
         "listen/endpoints": listen if network.mode == "peer" and not watching else [],

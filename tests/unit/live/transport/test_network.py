@@ -40,3 +40,9 @@ def test_tls_allows_only_encrypted_links(tmp_path: Path, options: dict, protocol
     (tmp_path / "a.pem").touch()
     network = Network(tls=Tls("a.pem", "a.pem", "a.pem"), **options)
     assert zenoh_settings(network, "r1", tmp_path, watching=watching)["transport/link/protocols"] == protocols
+
+
+@pytest.mark.parametrize(("host", "count"), [("127.0.0.1", 2), ("localhost", 2), ("10.0.0.1", 1)])
+def test_a_robot_that_connects_over_loopback_also_listens_there(host: str, count: int) -> None:
+    settings = zenoh_settings(Network(connect=(f"tcp/{host}:7451",), multicast=False), "r1", Path())
+    assert settings["listen/endpoints"] == ["tcp/0.0.0.0:0", "tcp/127.0.0.1:0"][:count]
