@@ -10,6 +10,7 @@ from tyro.conf import arg
 
 from dgorl.cli.parsing import File
 from dgorl.errors import ConfigurationError
+from dgorl.io import size_limits
 from dgorl.simulation.floors.walls import WallKind
 from dgorl.simulation.scenario import Anchors, Docks, Positions, Scenario
 
@@ -48,7 +49,10 @@ class FloorOptions:
     robot_radius: Annotated[float, arg(metavar="METERS")] = Scenario.robot_radius
     """The radius of a robot."""
     docks: Docks = ()
-    """The docks in which r1, r2 and so on start and get their first pose, as X,Y or X,Y,YAW. Others are random."""
+    """The docks in which r1, r2 and so on start and get their first pose, as X,Y or X,Y,YAW. Others are random.
+
+    YAW is in radians.
+    """
     unknown_start: bool = False
     """Let the docks give no pose, so that the robots must find theirs."""
     goals: Positions = ()
@@ -65,6 +69,8 @@ class FloorOptions:
             return None
         if not 0.1 <= self.minutes < inf:
             raise ConfigurationError(f"--minutes must be a number from 0.1 on, got {self.minutes:g}")
+        steps = 60 * self.minutes / FLOOR_TEAM.period
+        size_limits.SIMULATION_STEPS.check(steps, "--minutes", "simulate fewer minutes")
         usual_count = len(self.docks) if len(self.docks) > 1 else FLOOR_TEAM.robots
         is_used = {"docks": not self.unknown_start, "map": self.lidar or not self.anchors}
         return replace(
@@ -77,6 +83,6 @@ class FloorOptions:
             docks=self.docks,
             goals=self.goals,
             fixes=tuple(source for source in FLOOR_TEAM.fixes if is_used[source]),
-            steps=round(60 * self.minutes / FLOOR_TEAM.period),
+            steps=round(steps),
             seed=seed,
         )

@@ -268,7 +268,9 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     _restrict(ticks, session.span)
     _check_result_size(log, ticks)
     about = _describe_run(session, log, configuration, ticks)
-    planned = planned_files(ticks.egos, sorted({*log.members, *corrected.tags}), with_report=session.with_report)
+    floor_map = session.site_map or site_map_of(configuration)
+    members = sorted({*log.members, *corrected.tags})
+    planned = planned_files(ticks.egos, members, with_report=session.with_report, has_map=floor_map is not None)
     smoother = Smoother(log, corrected, session.initial) if session.is_smoothed else None
     planned += smoothed_files(log.robots) if smoother else []
     planned += TRACE_FILES if session.with_trace else ()
@@ -298,7 +300,6 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         if (session.site_map or configuration.site_map) and not has_world_frame(records):
             print_line(errors, UNUSED_SITE_MAP)
         with show_activity("writing results", errors):
-            floor_map = session.site_map or site_map_of(configuration)
             hints = errors if session.with_report else None
             floor = assess_if_possible(records, floor_map, shown_log, session.robot_radius, hints)
             about |= {"floor": floor.summarize()} if floor else {}

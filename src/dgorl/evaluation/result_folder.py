@@ -32,11 +32,15 @@ _MAX_WRITING_TIME_S = 600.0
 """A file that is this much newer than summary.json was not written by the same run, so the user has edited it."""
 
 
-def planned_files(egos: Iterable[str], members: Iterable[str], *, with_report: bool = True) -> list[str]:
+def planned_files(
+    egos: Iterable[str], members: Iterable[str], *, with_report: bool = True, has_map: bool = False
+) -> list[str]:
     """Return the relative paths that a run with these ego robots and team members (robots and beacons) may write."""
     files, peers = ["summary.json", *_TABLE_HEADERS], [*members, WORLD]
     if with_report:
-        files += [REPORT, FLOOR_FIGURE, "figures/trajectories.png", "figures/calibration.png"]
+        files += [REPORT, "figures/trajectories.png", "figures/calibration.png"]
+    if with_report and has_map:
+        files.append(FLOOR_FIGURE)
     for ego in egos:
         files += [f"figures/error_{ego}.png"] if with_report else []
         if ego != WORLD:

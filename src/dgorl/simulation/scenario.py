@@ -245,7 +245,7 @@ class Scenario:
     They are named a1 to aN.
     """
     docks: Docks = ()
-    """Where r1, r2 and so on start on the floor, each as X,Y or X,Y,YAW. The other robots start at random places."""
+    """Where r1, r2 and so on start on the floor, each as X,Y or X,Y,YAW in meters and radians. Others are random."""
     goals: Positions = ()
     """The places on the floor between which the robots run errands, as in "3,2 25,16". By default, they are random."""
 
@@ -292,6 +292,8 @@ class Scenario:
                 raise ConfigurationError(f"{name} cannot be combined with floor, because {reason}. Leave {name} out.")
         _require(self.anchor_count >= 0, "anchors", "0 or more", self.anchors)
         _require(len(self.docks) <= self.robots, "docks", f"at most {self.robots}, one for each robot", len(self.docks))
+        for yaw in (yaw for dock in self.docks for yaw in dock[2:]):
+            _require(abs(yaw) <= 6.3, "the yaw in docks", "in radians, from -6.3 to 6.3", yaw)
         _require(self.speed >= 1e-3, "speed", "at least 0.001 m/s on a floor", self.speed)
         _require(self.robot_radius <= 100, "robot_radius", "at most 100 m", self.robot_radius)
 

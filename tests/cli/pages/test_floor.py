@@ -44,6 +44,36 @@ def test_malformed_positions_are_refused(text: str) -> None:
     assert "with numbers in meters" in errors[0]
 
 
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ("--docks 3,2,90", "radians"),
+        ("--docks 3,2,1;5,2,-45", "radians"),
+        ("--minutes 1e308", "simulate fewer minutes"),
+        ("--robots 165 --minutes 0.2", "result tables"),
+        ("--robots 100 --anchors 151 --minutes 0.2", "result tables"),
+    ],
+)
+def test_impossible_options_are_refused_before_the_simulation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: str, error: str
+) -> None:
+    monkeypatch.setattr(demo, "simulate_for", lambda *_: pytest.fail("it simulates"))
+    with pytest.raises(DgorlError, match=error):
+        demo.main(parse(demo.Options, "demo", "", ["--floor", "office", "--out", str(tmp_path), *arguments.split()]))
+
+
+@pytest.mark.long
+def test_a_run_without_a_map_keeps_the_users_floor_plan(dgorl: Dgorl, tmp_path: Path) -> None:
+    log, out = tmp_path / "log", tmp_path / "results"
+    dgorl("simulate", "--robots", 2, "--steps", 6, "--out", log).check_returncode()
+    run = "run", log, "--initial", "known", "--ego", "r1", "--out", out
+    dgorl(*run, "--no-report").check_returncode()
+    (out / "figures").mkdir()
+    (out / "figures/floor.png").write_bytes(b"a plan")
+    dgorl(*run).check_returncode()
+    assert (out / "figures/floor.png").read_bytes() == b"a plan"
+
+
 def test_a_log_never_displaces_its_own_floor(tmp_path: Path) -> None:
     write_map(map_of(), tmp_path)
     with pytest.raises(DgorlError, match="would replace this file of the floor"):

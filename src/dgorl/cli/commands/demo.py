@@ -20,7 +20,9 @@ from dgorl.cli.parsing import Folder, LogPath, OutFolder, TopicMap
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
+from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError
+from dgorl.io import size_limits
 from dgorl.io.text import counted
 from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
@@ -105,7 +107,16 @@ def main(options: Options) -> None:
         write_simulated(log, log.path, replace(WAREHOUSE, seed=options.seed))
 
 
+def _check_result_size(scenario: Scenario) -> None:
+    """Refuse a team whose results would be too large, before its long simulation."""
+    pairs = scenario.robots * (scenario.robots + scenario.anchor_count)
+    size_limits.RESULT_PAIRS.check(pairs, "command line", "simulate fewer robots or anchors")
+    updates = int(scenario.duration / Configuration.period)
+    size_limits.RESULT_ROWS.check(updates * pairs, "command line", "simulate fewer robots, anchors or minutes")
+
+
 def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
+    _check_result_size(scenario)
     log = replace(simulate_for(out / "log", scenario), path=out / "log")
     aids = ["one lidar"] if "map" in scenario.fixes else []
     aids += [counted(scenario.anchor_count, "anchor")] if scenario.anchors else []

@@ -62,7 +62,9 @@ def main(options: Options) -> None:
     site_map = options.read_site_map()
     fleet = fleet_of(options)
     robots = fleet.log.robots
-    planned = planned_files(robots, fleet.log.members, with_report=not options.no_report) + fleet_files(robots)
+    has_map = options.site_map is not None or fleet.configuration.site_map is not None
+    planned = planned_files(robots, fleet.log.members, with_report=not options.no_report, has_map=has_map)
+    planned += fleet_files(robots)
     # Any reader of a journal leaves an empty write-ahead log beside it. Only one with data must be protected.
     planned += [f"live/{wal.name}" for wal in options.out.glob("live/*.journal-wal") if _holds_data(wal, robots)]
     check_output(options.out, RESULTS, planned=planned, earlier=unrecorded_results)
