@@ -5,7 +5,7 @@
     python text_uwb.py /dev/ttyUSB0 a=r2 --pattern 'to (?P<id>[a-z]+): (?P<range>[0-9]+)' --unit mm
     python text_uwb.py /dev/ttyUSB0 7=person --pattern '(?P<id>[0-9]+),(?P<range>[^,]+),(?P<angle>[^,]+)' --clockwise
 
-Both firmwares measure only between tags and anchors. This recipe has not been run on hardware.
+These firmwares measure only between tags and anchors. This recipe has not been run on hardware.
 
 arduino-dw1000 reads the DW1000Ranging examples of that library, which Makerfabs' ESP32 UWB boards also use:
 
@@ -31,6 +31,13 @@ off with a 0 as the last value of AT+SETCFG. The sketches for firmware 1.1.6 nee
 An anchor reports the ranges of all tags, which suits a gateway. Name each tag by its number:
 
     python text_uwb.py /dev/ttyACM0 0=a1 1=a2 2=a3 --preset makerfabs --tag 0=badge | dgorl agent --robot world ...
+
+dwm3001cdk reads the CLI firmware of Qorvo's DWM3001CDK:
+
+    [mac_address=0x0001, status="SUCCESS", distance[cm]=146]
+
+Connect the recipe to the initiator. An ID is a responder's address in hexadecimal. Start the session in a terminal
+first, as with `RESPF -MULTI -ADDR=1 -PADDR=0` on a responder and `INITF -MULTI -ADDR=0 -PADDR=[1,2]` on the initiator.
 
 A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the
 position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid. The group
@@ -75,6 +82,7 @@ PRESETS = {
         r"(?:,rssi:\([^)]*\))?(?:,ancid:\((?P<id>[^)]*)\))?$",
         "cm",
     ),
+    "dwm3001cdk": (r'mac_address=(?P<id>0x[0-9A-Fa-f]+), status="SUCCESS", distance\[cm\]=(?P<range>-?\d+)[,\]]', "cm"),
 }
 """The pattern of each firmware, and the unit of its ranges."""
 METERS = {"m": 1.0, "cm": 0.01, "mm": 0.001}

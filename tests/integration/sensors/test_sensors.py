@@ -96,6 +96,17 @@ LEVELS = ",rssi:(-70.10,0.00,-77.93,0.00,0.00,0.00,0.00,0.00)"
         ("makerfabs", [RANGE_REPORT + SLOTS], [("r3", 1.2), ("r2", 0.3)]),
         ("makerfabs", [RANGE_REPORT + LEVELS + SLOTS], [("r3", 1.2), ("r2", 0.3)]),
         ("makerfabs", [RANGE_REPORT + SLOTS[:12], RANGE_REPORT + ",ancid:(2,0)"], []),
+        (
+            "dwm3001cdk",
+            [
+                "SESSION_INFO_NTF: {session_handle=1, sequence_number=5, block_index=5, n_measurements=2",
+                ' [mac_address=0x0000, status="RX_TIMEOUT"];',
+                ' [mac_address=0x0002, status="SUCCESS", distance[cm]=150]}',
+                ' [mac_address=0x0a82, status="SUCCESS", distance[cm]=225, RSSI[dBm]=-62.0];',
+                ' [mac_address=0x0002, status="SUCCESS", distance[cm]=1',
+            ],
+            [("r3", 1.5), ("r2", 2.25)],
+        ),
     ],
 )
 def test_text_presets_read_the_valid_ranges(recipe: Any, preset: str, lines: list, expected: list) -> None:
