@@ -375,6 +375,8 @@ class Configuration:
 
     A relative path starts from the folder of the file that holds this setting. The map is read at once.
     """
+    detect_lifts: bool = False
+    """Whether a ground robot counts as `carried` while its IMU rolls and pitches. It applies to ROS topics and bags."""
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -652,7 +654,8 @@ def load(path: str | Path) -> Mapping[str, Any]:
 def load_members(path: Path | None) -> dict[str, Any]:
     """Return the sections of a YAML file that a log's reader needs, without removals. Raises ConfigurationError."""
     settings = {} if path is None else without_removals(load(path))
-    sections = {key: settings[key] for key in ("beacons", "odometry", "antennas", *FIX_SETTINGS) if settings.get(key)}
+    needed = "beacons", "odometry", "antennas", "detect_lifts", *FIX_SETTINGS
+    sections = {key: settings[key] for key in needed if settings.get(key)}
     merge(Configuration(), sections, str(path))
     return sections
 

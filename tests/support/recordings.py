@@ -20,6 +20,7 @@ SOURCES = {
     "nav2/": "runs of simulated robots under Nav2, which docs/reference/nav2.md describes",
     "plaza": _CORA,
     "office/": "intel/WiFi-Location-Core-PE-and-Measurement-Database on GitHub",
+    "imu/": "norlab-ulaval/BorealTC, dlaidig/broad and location-competition/indoor-location-competition-20 on GitHub",
     "murp": "mit-acl/murp-datasets on GitHub",
     "rssi/wsr_wifi.csv": "the dataset of Harvard's WSR Toolbox",
 }

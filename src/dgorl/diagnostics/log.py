@@ -19,6 +19,7 @@ from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.initial_poses import check_initial_poses
+from dgorl.diagnostics.lifts import check_lifts
 from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
 from dgorl.diagnostics.repairs.advice import FitReport, find_quick_mistakes, try_repairs
@@ -97,6 +98,7 @@ def _check_data(
     team = f"{counted(len(names), 'robot' if log.robots else 'tag')} ({', '.join(names)})"
     yield ok(AREA, f"{log.path}: {team}, {last - first:.1f} s from t = {first:.12g} s{date_suffix(first)}")
     yield from _account(log)
+    yield from check_lifts(log)
     for robot, steps in odometry.items():
         if steps:
             motion = motion_settings(configuration, robot)

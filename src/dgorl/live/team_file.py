@@ -33,7 +33,7 @@ from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
 from dgorl.occupancy.setting import with_map_beside
 from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
-from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings
+from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, without_input_settings
 from dgorl.sensing.corrections import corrected_names
 
 SETTINGS = tuple(as_dict(Configuration()))
@@ -98,7 +98,7 @@ class TeamFile:
 
         The hash depends only on the file: settings that the file omits count as the defaults of the second 0.1.0.
         New keys and changed defaults therefore never split a team. The ``transport`` section is not included.
-        Neither is the site map, so that a team keeps working while a new map reaches its robots.
+        Neither is the site map, so that a team keeps working while a new map reaches its robots, nor ``detect_lifts``.
         """
         return self._hash(DEFAULTS_1FB5A3D)
 
@@ -124,7 +124,7 @@ class TeamFile:
         )
 
     def _hash(self, defaults: Settings) -> bytes:
-        settings = supplied_settings(self.configuration)
+        settings = without_input_settings(supplied_settings(self.configuration))
         settings.pop("site_map", None)
         agreed = {
             "team": self.team,

@@ -36,6 +36,7 @@ from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME, KINDS, kind_of, robots_of, values_of
+from dgorl.sensing.lifts import Lift
 from dgorl.sensing.measurement_arrays import known_times
 
 
@@ -100,6 +101,7 @@ class Log:
         unread: The reason for each file or topic that was not read.
         faults: The sensor faults that were found while reading, with what was done about each.
         rejected_gyro: The samples that were left out because of such a fault. ``dgorl doctor`` tests their timestamps.
+        lifts: The lifts that the flags and IMUs in a bag show.
     """
 
     path: Path
@@ -117,6 +119,7 @@ class Log:
     unread: Mapping[str, str] = field(default_factory=lambda: MappingProxyType({}), compare=False)
     faults: tuple[SensorFault, ...] = field(default=(), compare=False)
     rejected_gyro: tuple[YawRate, ...] = field(default=(), compare=False, repr=False)
+    lifts: tuple[Lift, ...] = field(default=(), compare=False)
     __eq__ = same
 
     def __post_init__(self) -> None:

@@ -110,6 +110,7 @@ def crop(log: Log, span: TimeSpan | None) -> Log:
         altitudes=tuple(each for each in log.altitudes if each.stamp in span),
         faults=tuple(fault for fault in log.faults if fault.since <= span.end),
         rejected_gyro=tuple(each for each in log.rejected_gyro if each.stamp in span),
+        lifts=tuple(lift for lift in log.lifts if lift.start <= span.end and span.start <= lift.end),
     )
 
 

@@ -106,6 +106,14 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
     return difference(settings, DEFAULTS_1FB5A3D if "calibration" in settings else DEFAULTS_97BBDC4)
 
 
+def without_input_settings(settings: Settings) -> dict[str, Any]:
+    """Return nested settings without those that only decide how a robot reads its sensors.
+
+    The measurements already show their effect. They are neither stored nor hashed, so earlier releases read the files.
+    """
+    return {name: value for name, value in settings.items() if name != "detect_lifts"}
+
+
 def is_newer_than_0_4(settings: Settings) -> bool:
     """Return whether version 0.4.0 would reject nested settings, so that a file with them needs a later format."""
     has_device = any("maximum_speed" in v or ANTENNA_MARK in k for k, v in settings.get("devices", {}).items())

@@ -4,4 +4,5 @@
 ``steps`` turns poses and twists into odometry, and ``corrections`` applies the user's. ``gyro_check`` and
 ``stuck_gyro`` decide whether a gyro is used, and ``witness`` lets the ranges settle a disagreement.
 ``mirrored_bearings`` and ``nlos_flags`` check the radios. A check reports what it did as a ``SensorFault``.
+``lifts`` decides when a robot is off the floor.
 """

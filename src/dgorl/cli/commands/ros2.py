@@ -158,6 +158,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.live.ros2.live_map import ABSOLUTE_NAME, read_live_map, resolve, with_initial_pose
     from dgorl.live.ros2.settings import BridgeSettings, check_ros_names
     from dgorl.logs.bags.antennas import with_configured_antennas
+    from dgorl.logs.bags.lift_messages import sees_lifts
     from dgorl.measurements import WORLD
     from dgorl.sensing.radio import antennas_of
 
@@ -222,6 +223,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         is_localizer=options.localizer,
         tolerance=options.transform_tolerance,
         max_sigma=options.max_sigma,
+        detects_lifts=team.configuration.detect_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
     )
 
 

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from functools import partial
 
 from dgorl.errors import DgorlError
-from dgorl.live.agent.sensor_lines import Carried, dock_line, line_of
+from dgorl.live.agent.sensor_lines import dock_line
 from dgorl.live.ros2 import sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.map_outputs import MapOutputs
@@ -24,7 +24,6 @@ from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings, ros_name
 from dgorl.live.telemetry.report import Prediction, Report, read_prediction, read_report
 from dgorl.measurements import WORLD
-from dgorl.protocol.bundles.bundle import Moved
 
 DISCOVERY_PERIOD_S = 0.3
 QUEUE_LENGTH = 4
@@ -54,17 +53,6 @@ class Bridge:
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
 
-        def report_moved(_: bytes) -> None:
-            log.info("the service `moved` was called, so the robot is relocalized")
-            self._outputs.lost_peers.clear()  # Their places were relative to where this robot stood.
-            self._note_kidnapping(is_carried=False)
-            send_line(line_of(Moved(settings.now())))
-
-        def report_carried(_: bytes) -> None:
-            log.info("the service `carried` was called, so the odometry is ignored until `moved` is called")
-            self._note_kidnapping(is_carried=True)
-            send_line(line_of(Carried(settings.now())))
-
         def report_docked(dock: str, _: bytes) -> None:
             log.info("the robot stands in a dock", extra={"fields": {"dock": dock}})
             send_line(dock_line(dock, settings.now()))
@@ -72,8 +60,8 @@ class Bridge:
         try:
             for dock in settings.docks:
                 node.serve(f"{self._outputs.prefix}dock/{ros_name(dock)}", partial(report_docked, dock))
-            node.serve(self._outputs.prefix + "moved", report_moved)
-            node.serve(self._outputs.prefix + "carried", report_carried)
+            node.serve(self._outputs.prefix + "moved", lambda _: self._inputs.lifts.report(is_carried=False))
+            node.serve(self._outputs.prefix + "carried", lambda _: self._inputs.lifts.report(is_carried=True))
             node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.lost_peers.clear())
         except RuntimeError as error:
             log.warning("the services are not offered; install std_srvs", extra={"fields": {"why": str(error)}})
@@ -120,10 +108,6 @@ class Bridge:
     def _note_reset(self, before: float, after: float) -> None:
         self._resets.append((before, after))
         self._has_output.set()
-
-    def _note_kidnapping(self, *, is_carried: bool) -> None:
-        if self._outputs.map_outputs is not None:
-            self._outputs.map_outputs.note_kidnapping(is_carried=is_carried)
 
     def _renew_transform(self, outputs: MapOutputs) -> None:
         while not self._closed.wait(outputs.interval):

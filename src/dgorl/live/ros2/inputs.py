@@ -15,6 +15,7 @@ from dgorl.errors import DgorlError, LogError
 from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.agent.sensor_lines import FirstPose, line_of
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
+from dgorl.live.ros2.lifts import LiveLifts
 from dgorl.live.ros2.live_map import TRANSFORMS, expected_topics, is_own_topic, likely_odometry_type
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry import LiveOdometry
@@ -23,12 +24,14 @@ from dgorl.live.ros2.sensors import DELAY_SAMPLES, TopicSensor
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.initial_poses import InitialPoseReader
+from dgorl.logs.bags.lift_messages import flag_reader
 from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.lifts import Sway
 
 MISSING_AFTER_S = 10.0
 """Topics that still have no publisher after this time are reported once."""
@@ -83,6 +86,7 @@ class Inputs:
         """Receives the timestamps in seconds between which the robot's odometry pose was reset."""
         self.pose_set_at = -inf
         """The time in seconds at which an operator's pose last arrived."""
+        self.lifts = LiveLifts(settings, send_line)
         self._types = MessageTypes(settings.msgs)
         self._static_transforms = TransformTree(settings.robot)
         self._subscriptions: dict[str, _Subscription] = {}
@@ -124,6 +128,7 @@ class Inputs:
                 self._subscribe(topic, self._expected[topic], logging.ERROR)
             elif subscription is None and self._subscribe_early and topic in self._expected:
                 self._subscribe(topic, self._expected[topic], logging.DEBUG)
+        self.lifts.add_sway(Sway.NONE)
         self._report_skipped()
         log_faults(log, self.faults(), self._logged_faults)
         if self._report_missing_at is not None and time.monotonic() > self._report_missing_at:
@@ -171,6 +176,11 @@ class Inputs:
         """Return a robot's pose in its ``odom`` frame at a time in seconds. It is known only if TF is published."""
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
+
+    def odometry_height(self, robot: str, stamp: float) -> float:
+        """Return the z in meters that belongs to :meth:`odometry_pose`, or 0 if it is unknown."""
+        history = self._histories.get(robot)
+        return 0.0 if history is None else history.height_at(stamp)
 
     @property
     def odometry_since(self) -> float:
@@ -249,8 +259,13 @@ class Inputs:
             frame = self._settings.frames.team if self._settings.team_tf else MAP_FRAME
             reader = InitialPoseReader(self._map, robot, message_type, skipped, frame)
             return [lambda raw, arrival_ns: self._set_pose(reader, decode(layouts[0], message_type, raw), arrival_ns)]
+        if (lift := self._map.robots[robot].lift) and lift.topic == topic:
+            read_flag = flag_reader(self._map, robot, layouts[0].fielddefs, message_type)
+            handlers.append(lambda raw, _: self.lifts.set_flag(read_flag(decode(layouts[0], message_type, raw))))
         if is_own_topic(self._map, robot, topic):
-            sensor = TopicSensor(robot, self._map, topic, message_type, layouts, skipped, self._static_transforms)
+            flight = self.lifts.flight if self._settings.detects_lifts else None
+            mountings = self._static_transforms
+            sensor = TopicSensor(robot, self._map, topic, message_type, layouts, skipped, mountings, flight)
             self._sensors[topic] = sensor
             handlers.append(lambda raw, arrival_ns: self._forward(topic, sensor, raw, arrival_ns))
         settings = self._settings
@@ -314,6 +329,7 @@ class Inputs:
             sensor.reader.odometry_shift_ns = odometry.reader.clock.shift_ns
         known_others, known_delays = len(sensor.other_robots), len(sensor.reader.delays)
         lines = list(sensor.lines(raw, arrival_ns))
+        self.lifts.add_sway(sensor.sway)
         if sensor.odometry is not None:
             self._send_odometry_pose(sensor.odometry)
         for line in lines:

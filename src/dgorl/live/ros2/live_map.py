@@ -17,7 +17,7 @@ from dgorl.io.text import nearest, quoted
 from dgorl.logs.bags.initial_poses import INITIAL_POSE
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import SECTIONS, BagMap, InitialPoseSource, MeasurementRule, PoseSource, Robot
-from dgorl.logs.bags.message_types import FIXES
+from dgorl.logs.bags.message_types import BOOL, FIXES, KIDNAP_STATUS, WHEEL_DROPS
 from dgorl.logs.bags.readings import RadioNames
 from dgorl.measurements import WORLD
 
@@ -28,6 +28,8 @@ MOST_EXPECTED_TOPICS = 1000
 INITIAL_POSE_TOPIC = "initialpose"
 IMU = "sensor_msgs/msg/Imu"
 TRANSFORMS = "tf2_msgs/msg/TFMessage"
+FLAG_TOPICS = {"kidnap_status": KIDNAP_STATUS, "wheel_drop": WHEEL_DROPS[0]}
+"""The likely type of a lift flag, by the last part of its topic's name."""
 
 log = logging.getLogger("dgorl.ros2")
 
@@ -74,7 +76,8 @@ def read_live_map(
         imu = entry.imu and replace(entry.imu, topic=resolve(entry.imu.topic, namespace))
         fix = entry.fix and replace(entry.fix, topic=resolve(entry.fix.topic, namespace))
         initial = entry.initial_pose and replace(entry.initial_pose, topic=resolve(entry.initial_pose.topic, namespace))
-        return replace(entry, odometry=odometry, imu=imu, fix=fix, initial_pose=initial, truth=None)
+        lift = entry.lift and replace(entry.lift, topic=resolve(entry.lift.topic, namespace))
+        return replace(entry, odometry=odometry, imu=imu, fix=fix, initial_pose=initial, lift=lift, truth=None)
 
     robots = {name: replace(resolved(bag_map.robots.get(name, Robot())), is_tag=name in tags) for name in team}
     readings = tuple(replace(rule, topic=resolve(rule.topic, namespace)) for rule in bag_map.readings)
@@ -125,6 +128,8 @@ def expected_topics(bag_map: BagMap, robot: str) -> dict[str, str]:
         topics.setdefault(entry.fix.topic, TRANSFORMS if is_tf else FIXES[0])
     if entry.initial_pose is not None:
         topics[entry.initial_pose.topic] = INITIAL_POSE
+    if entry.lift is not None:
+        topics.setdefault(entry.lift.topic, FLAG_TOPICS.get(entry.lift.topic.rpartition("/")[2], BOOL))
     return topics
 
 

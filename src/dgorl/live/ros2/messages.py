@@ -83,10 +83,16 @@ def odometry(
 
 def in_space(located: Message, known: Peer | OwnPose) -> Message:
     """Return a planar geometry_msgs/PoseWithCovariance with the height that is known, and unknown roll and pitch."""
-    covariance, pose = with_unknown_axes(located["covariance"]), located["pose"]
-    if isinstance(known.z, float) and isinstance(known.z_sigma, float):
-        covariance[14], pose = known.z_sigma**2, pose | {"position": pose["position"] | {"z": known.z}}
-    return {"pose": pose, "covariance": covariance}
+    return with_height(located | {"covariance": with_unknown_axes(located["covariance"])}, known)
+
+
+def with_height(located: Message, known: Peer | OwnPose) -> Message:
+    """Return a geometry_msgs/PoseWithCovariance with the z and the variance of a height, if that is known."""
+    if not (isinstance(known.z, float) and isinstance(known.z_sigma, float)):
+        return located
+    pose, covariance = located["pose"], list(located["covariance"])
+    covariance[14] = known.z_sigma**2
+    return {"pose": pose | {"position": pose["position"] | {"z": known.z}}, "covariance": covariance}
 
 
 def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = SPATIAL_AXES) -> list[float]:
@@ -315,13 +321,14 @@ def markers(stamped: Message, report: Report, anchors: Mapping[str, Sequence[flo
     return {"markers": result}
 
 
-def transform(stamped: Message, child_frame: str, pose: Sequence[float]) -> Message:
-    """Return a geometry_msgs/TransformStamped that places ``child_frame`` at a pose."""
+def transform(stamped: Message, child_frame: str, pose: Sequence[float], z: float = 0.0) -> Message:
+    """Return a geometry_msgs/TransformStamped that places ``child_frame`` at a planar pose and a height in meters."""
     x, y, yaw = pose
+    translation = {"x": x, "y": y, "z": z} if z else {"x": x, "y": y}
     return {
         "header": stamped,
         "child_frame_id": child_frame,
-        "transform": {"translation": {"x": x, "y": y}, "rotation": _quaternion(yaw)},
+        "transform": {"translation": translation, "rotation": _quaternion(yaw)},
     }
 
 

@@ -6,7 +6,7 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import replace
-from math import hypot, isfinite, remainder, tau
+from math import hypot, inf, isfinite, remainder, tau
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
@@ -16,6 +16,7 @@ from dgorl.configuration import Motion
 from dgorl.live.ros2.odometry import LiveTrajectory
 from dgorl.live.ros2.sensors import TopicReader
 from dgorl.live.telemetry.report import Pose
+from dgorl.logs.bags.axes import Projection
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
@@ -59,6 +60,7 @@ class OdometryHistory:
         assert self._reader.odometry is not None
         self._trajectory = LiveTrajectory(bag_map, robot, self._reader.odometry, tree)
         self._poses: deque[tuple[float, float, float, float]] = deque(maxlen=HISTORY_LENGTH)
+        self._heights: deque[tuple[float, float]] = deque(maxlen=HISTORY_LENGTH)
         self.since: float | None = None
         self.frame: str | None = None
 
@@ -86,7 +88,21 @@ class OdometryHistory:
                 self._poses.clear()
             elif not self._poses or stamp_ns * 1e-9 > self._poses[-1][0]:
                 reset = self._append((stamp_ns * 1e-9, x, y, yaw), motion) or reset
+                if sample.pose is not None:
+                    self._add_height(stamp_ns * 1e-9, _find_height(sample.pose[:3], geometry.projection))
         return reset
+
+    def _add_height(self, stamp: float, z: float) -> None:
+        """Keep a height if it differs from the last one, which it never does for wheels."""
+        if self._heights and stamp < self._heights[-1][0]:
+            self._heights.clear()
+        if not self._heights or (z != self._heights[-1][1] and stamp >= self._heights[-1][0] + SPACING_S):
+            self._heights.append((stamp, z))
+
+    def height_at(self, stamp: float) -> float:
+        """Return the robot's last z in ``odom`` up to a time in seconds, or 0 without any pose."""
+        heights = self._heights.copy()
+        return heights[max(bisect_left(heights, (stamp, inf)) - 1, 0)][1] if heights else 0.0
 
     def _append(self, row: tuple[float, float, float, float], motion: Motion) -> tuple[float, float] | None:
         """Add a timestamp with its pose. After a reset, the earlier poses are moved into the new frame."""
@@ -114,6 +130,11 @@ class OdometryHistory:
         """Return the poses at a time in seconds and at the newest message, or None without any. No reset parts them."""
         poses = self._poses.copy()
         return Travel(_look_up(poses, stamp), np.array(poses[-1][1:]), poses[-1][0]) if poses else None
+
+
+def _find_height(position: Sequence[float], ground: Projection) -> float:
+    """Return the height in meters of a position (3,) above the plane of the poses."""
+    return float(np.linalg.det([ground.first, ground.second, position]))
 
 
 def _look_up(poses: Sequence[tuple[float, ...]], stamp: float) -> Array | None:

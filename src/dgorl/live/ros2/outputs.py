@@ -30,6 +30,7 @@ from dgorl.live.telemetry.report import (
     without_expired,
 )
 from dgorl.measurements import WORLD
+from dgorl.sensing.lifts import Change
 
 ROBOT_TOPICS = {
     "status": messages.STATUS,
@@ -65,6 +66,7 @@ class Outputs:
         self.map_outputs: MapOutputs | None = None
         if settings.is_localizer:
             self.map_outputs = MapOutputs(settings, node, inputs, self.team_transform, self.prefix)
+        inputs.lifts.on_change = self._note_kidnapping
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
@@ -100,14 +102,21 @@ class Outputs:
         if not self._is_provisional(prediction.team_pose):
             self._publish_team_odometry(prediction)
 
+    def _note_kidnapping(self, change: Change) -> None:
+        if not change.is_carried:
+            self.lost_peers.clear()  # Their places were relative to where this robot stood.
+        if self.map_outputs is not None:
+            self.map_outputs.note_kidnapping(is_carried=change.is_carried)
+
     def _is_provisional(self, own: OwnPose | None) -> bool:
         """Return whether a pose is in the frame that the team uses only until its fixes begin."""
         return self._settings.expects_fixes and own is not None and own.frame != WORLD
 
     def _peer_pose(self, header: messages.Message, peer: Peer) -> messages.Message | None:
         message = messages.peer_pose(header, peer)
-        if message is not None and self._settings.is_among_anchors:
-            message["pose"] = messages.in_space(message["pose"], peer)
+        if message is not None:
+            complete = messages.in_space if self._settings.is_among_anchors else messages.with_height
+            message["pose"] = complete(message["pose"], peer)
         return message
 
     def _publish_maneuver(self, line: Report | Prediction) -> None:
@@ -188,5 +197,13 @@ class Outputs:
                 T_peerodom_peer = self._inputs.odometry_pose(name, report.stamp)
                 if T_peerodom_peer is not None:
                     pose = peer_odom_frame(T_odom_ego, peer.pose, T_peerodom_peer)
-                    transforms.append(messages.transform(header, frames.peer_odom_of(name), pose))
+                    z = self._find_odom_height(report, name)
+                    transforms.append(messages.transform(header, frames.peer_odom_of(name), pose, z))
         return transforms
+
+    def _find_odom_height(self, report: Report, name: str) -> float:
+        """Return the z of a peer's ``odom`` frame that puts its body at its height, or 0 if that is unknown."""
+        if not isinstance(z := report.peers[name].z, float):
+            return 0.0
+        own, peers = (self._inputs.odometry_height(robot, report.stamp) for robot in (report.robot, name))
+        return own + z - peers

@@ -21,6 +21,7 @@ from dgorl.logs.bags.fields import Definitions, FieldError
 from dgorl.logs.bags.fix_messages import open_fix_reader
 from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_callbacks
 from dgorl.logs.bags.imu import Averager, GyroReader
+from dgorl.logs.bags.lift_messages import FlightCheck
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import TF
 from dgorl.logs.bags.pose_messages import PoseReader, PoseSample, for_type, is_selected, source_reader
@@ -28,9 +29,10 @@ from dgorl.logs.bags.stamps import header_stamp, seconds
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.logs.log import attribute_to_robot
-from dgorl.measurements import WORLD, Measurement, Range
+from dgorl.measurements import WORLD, Height, Measurement, Range
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.lifts import Sway
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
@@ -148,7 +150,8 @@ class TopicSensor:
 
     Measurements that other robots made are left to their agents; ``other_robots`` collects their names. ``skipped``
     counts invalid input by reason. ``static_transforms`` gives the mountings of the sensors. ``antenna_frames`` maps
-    the frames of the robot's radio messages to the time of the first.
+    the frames of the robot's radio messages to the time of the first. ``flight`` is given if lifts are detected. It
+    then receives the robot's poses and heights, and ``sway`` is what the last message has shown.
     """
 
     def __init__(
@@ -160,7 +163,10 @@ class TopicSensor:
         layouts: Sequence[Typestore],
         skipped: Counter[str] | None = None,
         static_transforms: TransformTree | None = None,
+        flight: FlightCheck | None = None,
     ) -> None:
+        self.sway = Sway.NONE
+        self._flight = flight
         self.reader = TopicReader(bag_map, robot, topic, message_type, layouts, skipped)
         self._late_since: float | None = None
         self._first_arrival_ns: int | None = None
@@ -219,10 +225,15 @@ class TopicSensor:
         self._late_since = (self._late_since or seconds(stamp_ns)) if is_late else None
         yield from self._fix_lines(message, stamp_ns, arrival_ns)
         measurements: list[Measurement] = []
+        self.sway = Sway.NONE
         if self._gyro is not None and (sample := self._gyro.read(message, seconds(stamp_ns))) is not None:
             measurements += self._averager.add(sample)
+            if self._flight is not None:
+                self.sway = self._gyro.measure_sway(message, sample.stamp)
         for pose, pose_ns in poses:
             assert self.odometry is not None
+            if self._flight is not None:
+                self._flight.add_pose(pose)
             self._tree.odometry_frame = pose.child_frame
             self._tree.odometry_parent = pose.frame
             self.odometry_frames = self.odometry_frames or (seconds(pose_ns), pose.frame, pose.child_frame)
@@ -234,6 +245,8 @@ class TopicSensor:
             if (author := robots_of(measurement)[0]) not in self._senders:
                 self.other_robots.add(author)
                 continue
+            if self._flight is not None and isinstance(measurement, Height):
+                self._flight.add_height(measurement.z)
             if self._is_radio and frame_of(message).lstrip("/") in self._tree:
                 self.antenna_frames.setdefault(frame_of(message), seconds(stamp_ns))
             try:

@@ -91,6 +91,8 @@ class BridgeSettings:
     """The user's choice of ``transform_tolerance``."""
     max_sigma: float | None = None
     """The largest σ of the position at which a localizer permits driving, in meters. None publishes no permit."""
+    detects_lifts: bool = False
+    """Whether the robot counts as carried while its IMU shows a sway."""
 
     @property
     def transform_tolerance(self) -> float:

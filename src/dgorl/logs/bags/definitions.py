@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError
 from dgorl.logs.bags.fields import MESSAGE, PLAIN
-from dgorl.logs.bags.message_types import BULK_TYPES, PX4_ODOMETRY, STANDARD_TYPES
+from dgorl.logs.bags.message_types import BULK_TYPES, KIDNAP_STATUS, PX4_ODOMETRY, STANDARD_TYPES, WHEEL_DROPS
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
@@ -20,19 +20,26 @@ _PX4_ODOMETRY_FIELDS = (
     "float32[3] orientation_variance", "float32[3] velocity_variance", "uint8 reset_counter", "int8 quality",
 )  # fmt: skip
 """The fields of VehicleOdometry in PX4 1.14 and later. ROS 2 Humble bags, which are common, store no definitions."""
+_FLAG_DEFINITIONS = {
+    KIDNAP_STATUS: "std_msgs/Header header\nbool is_kidnapped",
+    WHEEL_DROPS[0]: "uint8 wheel\nuint8 state",
+}
+"""The messages with which a Create 3 and a Kobuki report a lift."""
 _SEPARATOR = "=" * 80 + "\n"
 
 
 def known_types(msgs: Path | None) -> Typestore:
     """Return the standard types of ROS 2 Humble, the last release whose bags store no definitions.
 
-    Raises LogError if ``msgs`` is given but is not a folder.
+    They include the lift flags of known bases. Raises LogError if ``msgs`` is given but is not a folder.
     """
-    from rosbags.typesys import Stores, get_typestore
+    from rosbags.typesys import Stores, get_types_from_msg, get_typestore
 
     if msgs is not None and not msgs.is_dir():
         raise LogError(msgs, None, "no such folder; --msgs takes a folder that contains .msg files")
-    return get_typestore(Stores.ROS2_HUMBLE)
+    types = get_typestore(Stores.ROS2_HUMBLE)
+    types.register({name: get_types_from_msg(text, name)[name] for name, text in _FLAG_DEFINITIONS.items()})
+    return types
 
 
 def types_of(stored: Iterable[tuple[str, str]], msgs: Path | None) -> Typestore:

@@ -1,27 +1,27 @@
-"""Converts ``sensor_msgs/Imu`` messages to yaw rates about the robot's vertical axis."""
+"""Converts ``sensor_msgs/Imu`` messages to yaw rates about the robot's vertical axis, and to its sway."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from math import inf, radians
+from math import hypot, inf, radians
 from statistics import fmean
 from typing import Any
 
 import numpy as np
 
 from dgorl.logs.bags.axes import body_of, named_convention
+from dgorl.logs.bags.gravity import GravityFinder
 from dgorl.logs.bags.mapping import ImuSource
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import YawRate
-from dgorl.se2 import Array
+from dgorl.sensing.lifts import Sway, SwayMeter
 from dgorl.sensing.steps import Period
 
 LARGEST_RATE = 1e4
 """A gyro sample above this magnitude is invalid, whether its unit is rad/s or deg/s."""
-GRAVITY_SAMPLES = 200
-"""The number of initial IMU messages whose mean acceleration gives the upward direction."""
+_Z_AXIS = (0.0, 0.0, 1.0)
 AVERAGED_S = 0.02
 """The samples of a fast IMU are averaged over this time, which keeps a long recording small."""
 
@@ -39,8 +39,9 @@ class GyroReader:
         self.mounting: str | None = None
         self._robot, self._source, self._tree = robot, source, tree
         self._scale = (radians(1.0) if source.unit == "deg" else 1.0) * (source.scale or 1.0)
-        self._up: Sequence[float] = (0.0, 0.0, 1.0)
-        self._gravity, self._gravity_samples = np.zeros(3), 0
+        self._up: Sequence[float] = _Z_AXIS
+        self._gravity = GravityFinder()
+        self._sway = SwayMeter()
 
     def is_selected(self, message: Any) -> bool:
         """Return whether a message on a shared topic is this robot's."""
@@ -59,25 +60,33 @@ class GyroReader:
             return None
         return YawRate(self._robot, stamp, float(rate) * self._scale)
 
+    def measure_sway(self, message: Any, stamp: float) -> Sway:
+        """Return how the robot rolls and pitches, given the next message for which :meth:`read` had a result."""
+        rates = message.angular_velocity.x, message.angular_velocity.y, message.angular_velocity.z
+        if not hypot(*rates) < LARGEST_RATE:
+            return Sway.NONE
+        vertical = sum(rate * up for rate, up in zip(rates, self._up, strict=True))
+        tilt_rate = [(rate - vertical * up) * self._scale for rate, up in zip(rates, self._up, strict=True)]
+        return self._sway.add(stamp, tilt_rate)
+
     def _find_mounting(self, message: Any) -> None:
         frame = message.header.frame_id
         if self._source.up is not None:
-            self._set_up(np.array(self._source.up), "the topic map")
+            self._set_up(self._source.up, "the topic map")
         elif (pose := self._tree.pose_in_base(frame)) is not None:
             is_base_frame = np.array_equal(pose, np.eye(len(pose)))  # The base frame is found even without TF.
-            self._set_up(pose[2, :3], "its frame, which is the robot's base frame" if is_base_frame else "TF")
+            self._set_up(pose[2, :3].tolist(), "its frame, which is the robot's base frame" if is_base_frame else "TF")
         elif (code := named_convention(frame)) is not None:
-            self._set_up(body_of(code).up, "the frame's name")
-        elif self._gravity_samples < GRAVITY_SAMPLES:
-            measured = np.array([getattr(message.linear_acceleration, axis) for axis in "xyz"])
-            size = float(np.linalg.norm(measured))
-            if 8.0 < size < 12.0 or 0.9 < size < 1.1:  # Some drivers report multiples of g.
-                self._gravity, self._gravity_samples = self._gravity + measured / size, self._gravity_samples + 1
-                self._set_up(self._gravity, "gravity")
+            self._set_up(body_of(code).up.tolist(), "the frame's name")
+        elif up := self._gravity.add([getattr(message.linear_acceleration, axis) for axis in "xyz"]):
+            self._set_up(up, "gravity")
+        else:
+            self._set_up(_Z_AXIS, None)
 
-    def _set_up(self, direction: Array, mounting: str) -> None:
-        if size := np.linalg.norm(direction):
-            self._up, self.mounting = (direction / size).tolist(), mounting
+    def _set_up(self, direction: Sequence[float], mounting: str | None) -> None:
+        if size := hypot(*direction):
+            self._up = [each / size for each in direction]
+            self.mounting = mounting
 
 
 class Averager:

@@ -23,6 +23,7 @@ from dgorl.logs.bags.mapping import (
     FixSource,
     ImuSource,
     InitialPoseSource,
+    LiftSource,
     MeasurementRule,
     PoseSource,
     Robot,
@@ -33,7 +34,7 @@ from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, SMALLEST_SIGMA, valid_name
 
 KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
-ROBOT = ("odometry", "truth", "tags", "imu", "time_offset", "fix", "initial_pose")
+ROBOT = ("odometry", "truth", "tags", "imu", "time_offset", "fix", "initial_pose", "lift")
 FIX_SIGMAS = ("sigma", "heading_sigma")
 FIX_SWITCHES = ("heading", "hold", "latched", "owns_tf")
 SOURCE = ("topic", "pose", "v", "omega", "frame", "child_frame", "publisher", "axes", "type", "use", "vertical")
@@ -145,10 +146,11 @@ class _Reader:
         time_offset = self._number(f"{key}.time_offset", data.get("time_offset", 0.0))
         fix = self._fix(f"{key}.fix", data.get("fix"))
         initial_pose = self._initial_pose(f"{key}.initial_pose", data.get("initial_pose"))
-        if is_tag and (fix or initial_pose):
-            wrong = f"{key}.fix" if fix else f"{key}.initial_pose"
-            raise self._error(wrong, "needs a robot with odometry; remove it from this tag")
-        robot = Robot(odometry, truth, tags, imu, time_offset, is_tag, fix, initial_pose)
+        lift = self._lift(f"{key}.lift", data.get("lift"))
+        for wrong, source in (("fix", fix), ("initial_pose", initial_pose), ("lift", lift)):
+            if is_tag and source:
+                raise self._error(f"{key}.{wrong}", "needs a robot with odometry; remove it from this tag")
+        robot = Robot(odometry, truth, tags, imu, time_offset, is_tag, fix, initial_pose, lift)
         if initial_pose and initial_pose.topic in robot.own_topics:
             raise self._error(f"{key}.initial_pose", "is also a sensor's topic; name RViz's, such as /initialpose")
         return robot
@@ -157,6 +159,11 @@ class _Reader:
         if value is None or isinstance(value, str):
             return None if value is None else InitialPoseSource(value)
         return InitialPoseSource(**self._texts(key, self._mapping(key, value, ("topic", "frame"))))
+
+    def _lift(self, key: str, value: Any) -> LiftSource | None:
+        if value is None or isinstance(value, str):
+            return None if value is None else LiftSource(value)
+        return LiftSource(**self._texts(key, self._mapping(key, value, ("topic", "field"))))
 
     def _fix(self, key: str, value: Any) -> FixSource | None:
         if value is None or isinstance(value, str):

@@ -14,11 +14,12 @@ from dgorl.errors import LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
 
-MAP_VERSION = 5
+MAP_VERSION = 6
 """The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
 
 Version 3 added ``odometry: none`` and ``type: commanded``, and version 4 ``fix``. Version 5 added ``initial_pose``, and
-the ``frame`` and ``child_frame`` of a fix. A map is written in the oldest version from 2 on that can hold it.
+the ``frame`` and ``child_frame`` of a fix. Version 6 added ``lift``. A map is written in the oldest version from 2 on
+that can hold it.
 """
 
 AMCL_TOPIC = "amcl_pose"
@@ -130,6 +131,14 @@ class InitialPoseSource:
 
 
 @dataclass(frozen=True)
+class LiftSource:
+    """The topic on which a robot's base reports a lift. ``field`` is true or not 0 then, and known types need none."""
+
+    topic: str
+    field: str | None = None
+
+
+@dataclass(frozen=True)
 class Robot:
     """The topics and radio IDs of one robot.
 
@@ -146,11 +155,12 @@ class Robot:
     is_tag: bool = False
     fix: FixSource | None = None
     initial_pose: InitialPoseSource | None = None
+    lift: LiftSource | None = None
 
     @property
     def own_topics(self) -> list[str]:
-        """The topics of the robot's odometry, gyro and fixes."""
-        return [source.topic for source in (self.odometry, self.imu, self.fix) if source is not None]
+        """The topics of the robot's odometry, gyro, fixes and lift flag."""
+        return [source.topic for source in (self.odometry, self.imu, self.fix, self.lift) if source is not None]
 
     @property
     def antennas(self) -> Mapping[str, Antenna]:
@@ -228,7 +238,7 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
     found: dict[str, list[str]] = {}
     for name, robot in bag.robots.items():
         sources = ("odometry", robot.odometry), ("ground truth", robot.truth), ("gyro", robot.imu), ("fixes", robot.fix)
-        for what, source in (*sources, ("operator's poses", robot.initial_pose)):
+        for what, source in (*sources, ("operator's poses", robot.initial_pose), ("lift flag", robot.lift)):
             if source is not None:
                 found.setdefault(source.topic, []).append(f"{what} of {name}")
     for reading in bag.readings:
@@ -250,6 +260,8 @@ def map_text(bag: BagMap) -> str:
 
 
 def _version_for(robot: Robot) -> int:
+    if robot.lift:
+        return 6
     if robot.initial_pose or (robot.fix and (robot.fix.frame or robot.fix.child_frame)):
         return 5
     if robot.fix:
@@ -258,7 +270,7 @@ def _version_for(robot: Robot) -> int:
 
 
 def _robot(robot: Robot) -> dict[str, Any]:
-    names = "odometry", "imu", "truth", "fix", "initial_pose"
+    names = "odometry", "imu", "truth", "fix", "initial_pose", "lift"
     data = {name: _source(getattr(robot, name)) for name in names if getattr(robot, name)}
     if robot.is_tag:
         data["odometry"] = "none"
@@ -271,7 +283,7 @@ def _robot(robot: Robot) -> dict[str, Any]:
     return data
 
 
-def _source(source: PoseSource | ImuSource | FixSource | InitialPoseSource) -> Any:
+def _source(source: PoseSource | ImuSource | FixSource | InitialPoseSource | LiftSource) -> Any:
     keys = {name: list(v) if isinstance(v, tuple) else v for name, v in vars(source).items() if v is not None}
     return source.topic if len(keys) == 1 else keys
 

@@ -15,6 +15,9 @@ NAV_SAT_FIX = "sensor_msgs/msg/NavSatFix"
 FIXES = ("geometry_msgs/msg/PoseWithCovarianceStamped", "geometry_msgs/msg/PoseStamped", ODOMETRY, NAV_SAT_FIX)
 PX4_ODOMETRY = "px4_msgs/msg/VehicleOdometry"
 PX4_LOCAL_POSITION = "px4_msgs/msg/VehicleLocalPosition"
+BOOL = "std_msgs/msg/Bool"
+KIDNAP_STATUS = "irobot_create_msgs/msg/KidnapStatus"
+WHEEL_DROPS = ("kobuki_ros_interfaces/msg/WheelDropEvent", "kobuki_msgs/msg/WheelDropEvent")
 STANDARD_TYPES = frozenset({IMU, RANGE, *TF, *POSES, *TWISTS, *FIXES})
 """The types of ROS itself whose fields the readers use without looking at a definition."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -22,12 +22,15 @@ from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
 from dgorl.logs.bags.robot_fixes import OperatorPoses, RobotFixes
+from dgorl.logs.bags.robot_lifts import RobotLifts, apply_lifts
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.recorded import is_exported_log, read_exported_log
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.truth import first_odometry, starts_from
+from dgorl.measurements import Height, Measurement
 from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.lifts import Lift
 from dgorl.sensing.screening import screen
 
 Watch = Callable[[Iterable[Any], int], Iterable[Any]]
@@ -104,22 +107,26 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
             stream.name, next((s.name for s in streams if s.is_odometry and s.robot == stream.robot), "")
         )
     operators = {n: OperatorPoses(bag, bag_map, n, account) for n in robots if bag_map.robots[n].initial_pose}
-    by_arrival = [stream for each in operators.values() for stream in each.streams]
+    lift_finders = {name: RobotLifts(bag, bag_map, name, account) for name in robots}
+    readers: list[OperatorPoses | RobotLifts] = [*operators.values(), *lift_finders.values()]
+    by_arrival = [stream for each in readers for stream in each.streams]
     _feed(bag, [*streams, *followers, *by_arrival], clocks, account, options.watch)
-    measurements: list[Any] = harvest.readings
-    if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
-        measurements = [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in measurements]
+    measurements = _with_time_offsets(harvest.readings, bag_map)
+    _note_heights(measurements, robots)
+    configuration = Configuration(**load_members(options.config))
+    lifts: list[Lift] = []
     for name, robot in robots.items():
         has_jitter = any(s.is_odometry and s.name not in clocks.shifts for s in robot.streams)
-        odometry = list(robot.odometry(has_jitter=has_jitter))
-        measurements += (*odometry, *robot.yaw_rates())
+        own_lifts = lift_finders[name].find(robot, configuration)
+        lifts += own_lifts
+        odometry, rates = apply_lifts(own_lifts, robot.odometry(has_jitter=has_jitter), robot.yaw_rates(), account)
+        measurements += (*odometry, *rates)
         poses = operators[name].poses(odometry) if name in operators else []
         measurements += poses
         if name in fixes:
-            measurements += fixes[name].fixes(odometry, Configuration(**load_members(options.config)), poses)
+            measurements += fixes[name].fixes(odometry, configuration, poses)
     first = first_odometry(measurements)
-    has_only_tags = bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
-    if not first and not (has_only_tags and measurements):
+    if not first and not (_has_only_tags(bag_map) and measurements):
         raise LogError(bag.path, None, "the bag contains no valid odometry, so the robots' motion is unknown")
     truth = {name: rows for name, robot in robots.items() if (rows := robot.truth()) is not None}
     if unused := [name for name, topic in bag.topics.items() if topic.count and name not in {*used, *account.unread}]:
@@ -131,16 +138,38 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
     log = Log(
         bag.path, names, ordered, truth, starts_from(truth, first), _settings(bag_map), dict(account.skipped),
         notes=tuple(dict.fromkeys(account.notes)), unread=account.unread, faults=tuple(account.faults),
+        lifts=tuple(lifts),
     )  # fmt: skip
     assumed = [name for name, robot in robots.items() if robot.gyro is not None and robot.gyro.mounting is None]
     log, scales = with_checked_sensors(log, log.settings(options.config), assumed)
+    return log, _with_inferences(bag_map, robots, scales)
+
+
+def _has_only_tags(bag_map: BagMap) -> bool:
+    return bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
+
+
+def _with_time_offsets(readings: list[Any], bag_map: BagMap) -> list[Any]:
+    if offsets := {name: robot.time_offset for name, robot in bag_map.robots.items() if robot.time_offset}:
+        return [replace(m, stamp=m.stamp + offsets.get(robots_of(m)[0], 0.0)) for m in readings]
+    return readings
+
+
+def _note_heights(measurements: Iterable[Measurement], robots: Mapping[str, RobotMotion]) -> None:
+    for m in measurements:
+        if isinstance(m, Height) and m.robot in robots:
+            robots[m.robot].flight.add_height(m.z)
+
+
+def _with_inferences(bag_map: BagMap, robots: Mapping[str, RobotMotion], scales: Mapping[str, float]) -> BagMap:
+    """Return the topic map with the axes and forms of the robots' odometry, and the ``scales`` of their gyros."""
     inferred = {}
     for name, entry in bag_map.robots.items():
         imu, scale = entry.imu, scales.get(name, 1.0)
         if imu is not None and scale != 1.0:
             imu = replace(imu, scale=scale * (imu.scale or 1.0)) if scale else None
         inferred[name] = replace(entry, odometry=robots[name].robot.odometry, imu=imu)
-    return log, replace(bag_map, robots=inferred)
+    return replace(bag_map, robots=inferred)
 
 
 def _all_of(takers: Sequence[MessageCallback]) -> MessageCallback:

@@ -13,6 +13,7 @@ from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import FieldError
 from dgorl.logs.bags.harvest import require_topic
 from dgorl.logs.bags.imu import Averager, GyroReader
+from dgorl.logs.bags.lift_messages import FlightCheck
 from dgorl.logs.bags.mapping import BagMap, ImuSource, PoseSource
 from dgorl.logs.bags.message_types import IMU, TF
 from dgorl.logs.bags.naming import robot_in_topic
@@ -23,6 +24,7 @@ from dgorl.logs.bags.transforms import TransformTree, is_odometry_frame
 from dgorl.measurements import Movement, YawRate
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.lifts import Sway
 from dgorl.sensing.steps import convert_recording
 
 WRITE_A_MAP = (
@@ -74,6 +76,9 @@ class RobotMotion:
         self.robot = robot = bag_map.robots[name]
         self.tree = _fixed_transforms(bag, name, bag_map)
         self.gyro: GyroReader | None = None
+        self.flight = FlightCheck()
+        self.sways: list[tuple[float, Sway]] = []
+        """The times in seconds at which the IMU showed a sway, with its strength."""
         self._trajectories: dict[str, Trajectory] = {}
         self._yaw_rates: list[YawRate] = []
         self._offset_ns = round(robot.time_offset * 1e9)
@@ -147,6 +152,8 @@ class RobotMotion:
 
         def take(sample: Any, stamp: int) -> None:
             trajectory.add(sample, stamp + self._offset_ns * is_odometry)
+            if is_odometry:
+                self.flight.add_pose(sample)
 
         if is_odometry:
             first = (item for message, _, sender in bag.sample([topic])[topic] for _, item in select(message, sender))
@@ -167,6 +174,8 @@ class RobotMotion:
         def take(message: Any, stamp: int) -> None:
             if (sample := gyro.read(message, seconds(stamp + self._offset_ns))) is not None:
                 self._yaw_rates.append(sample)
+                if (sway := gyro.measure_sway(message, sample.stamp)) is not Sway.NONE:
+                    self.sways.append((sample.stamp, sway))
 
         def select(message: Any, publisher: str) -> list[tuple[int, Any]]:
             return every(message, publisher) if gyro.is_selected(message) else []

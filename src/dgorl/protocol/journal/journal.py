@@ -40,7 +40,13 @@ from dgorl.protocol.journal.schema import (
     SensorRecord,
     hexadecimal,
 )
-from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8, is_newer_than_0_9
+from dgorl.protocol.releases import (
+    is_newer_than_0_4,
+    is_newer_than_0_7,
+    is_newer_than_0_8,
+    is_newer_than_0_9,
+    without_input_settings,
+)
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -148,6 +154,7 @@ class Journal:
         another robot, is not a journal, or cannot be written.
         """
         path = Path(path)
+        settings = without_input_settings(settings)
         mark = Mark(path)
         try:
             journal = cls(path, mark, robot, roster, keep, limit, synchronous)

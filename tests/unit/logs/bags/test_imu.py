@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from dgorl.logs.bags.gravity import GravityFinder
 from dgorl.logs.bags.imu import Averager
 from dgorl.logs.log import Log
 from dgorl.measurements import YawRate
@@ -84,3 +85,23 @@ def test_the_map_gives_the_unit_and_the_scale(tmp_path: Path, keys: str, rate: f
     log = read(tmp_path, imu("z", rate), f"robots: {{ugv1: {robot}}}")
     assert_true_rates(log)
     assert not log.faults
+
+
+@pytest.mark.parametrize("noise", [0.0, 0.03, 0.6])
+@pytest.mark.parametrize(("acceleration", "first", "count"), [(1.0, 60, 6), (-0.95, 60, 40), (9.5, 3, 1), (1.1, 0, 20)])
+def test_the_robots_own_acceleration_does_not_pass_for_gravity(
+    acceleration: float, first: int, count: int, noise: float
+) -> None:
+    finder, samples = GravityFinder(), np.random.default_rng(0).normal(0.0, noise, (300, 3))
+    samples[first : first + count, 0] += acceleration
+    found = [finder.add(sample) for sample in samples.tolist()]
+    assert not any(found[60:])
+
+
+@pytest.mark.parametrize("unit", [1.0, 1 / 9.81])
+def test_gravity_is_found_despite_vibration_and_a_late_driver(unit: float) -> None:
+    finder, samples = GravityFinder(), unit * np.random.default_rng(0).normal((0.0, -9.81, 0.0), 1.5, (600, 3))
+    samples[:40] = 0.0
+    found = [finder.add(sample) for sample in samples.tolist()]
+    assert all(found[100:])
+    np.testing.assert_allclose(found[-1] / np.linalg.norm(found[-1]), (0.0, -1.0, 0.0), atol=0.05)

@@ -156,7 +156,7 @@ def test_maps_of_all_released_versions_mean_the_same(tmp_path: Path, version: st
 @pytest.mark.parametrize(
     ("text", "error"),
     [
-        ("version: 6\nfuture: 1\n", r"map.yaml:1: `version` is 6.*upgrade DGORL"),
+        ("version: 7\nfuture: 1\n", r"map.yaml:1: `version` is 7.*upgrade DGORL"),
         ("version: one\n", "must be a whole number"),
         ("robots: {a: {odometry: {topic: /a, axes: fru}}}", "right-handed"),
         ("robots: {a: {odometry: {topic: /a, type: tank}}}", "must be one of differential, skid_steer"),

@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 
 from dgorl.logs.bags import message_types as types
 from dgorl.logs.bags.bag import Bag, Topic
-from dgorl.logs.bags.mapping import ImuSource, PoseSource, Robot
+from dgorl.logs.bags.lift_messages import FLAG_FIELDS
+from dgorl.logs.bags.mapping import ImuSource, LiftSource, PoseSource, Robot
 from dgorl.logs.bags.naming import (
     UNNAMED,
     robot_in_topic,
@@ -104,7 +105,7 @@ def guess_robots(
         imu = _imu(bag, named({types.IMU}), name, odometry)
         if imu is not None and FUSED.search(sources[0].topic.replace(f"/{name}/", "/")):
             imu = None
-        robots[name] = Robot(sources[0], own[0] if len(own) == 1 else None, imu=imu)
+        robots[name] = Robot(sources[0], own[0] if len(own) == 1 else None, imu=imu, lift=_lift(bag, name, odometry))
     return robots
 
 
@@ -194,6 +195,13 @@ def _imu(bag: Bag, topics: Collection[str], robot: str, robots: Mapping[str, obj
             if robot_of_frame(frame) == robot:
                 return ImuSource(topic, frame=frame)
     return None
+
+
+def _lift(bag: Bag, robot: str, robots: Collection[str]) -> LiftSource | None:
+    """Choose the topic on which a robot's base reports lifts. It may be empty, because a Kobuki sends only changes."""
+    flags = (topic for topic in bag.topics.values() if topic.type in FLAG_FIELDS and topic.type in bag.definitions)
+    own = (topic for topic in flags if robot_in_topic(topic.name, robots) == robot)
+    return next((LiftSource(topic.name, FLAG_FIELDS[topic.type]) for topic in own), None)
 
 
 def _is_about(topic: str, robot: str, robots: Collection[str]) -> bool:
