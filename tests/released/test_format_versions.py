@@ -28,6 +28,7 @@ COMMANDED = {"odometry": {"default": "commanded"}}
 TOP_SPEED = {"devices": {"r1": {"maximum_speed": 3.0}}}
 STAYS = {"motion": {"stays_when_off": True}}
 PATIENCE = {"fix_patience": 10.0}
+LIFTS = {"detect_lifts": True}
 
 
 @pytest.mark.parametrize(("release", "is_newer"), [("928b5b6", is_newer_than_0_4), ("d66af07", is_newer_than_0_8)])
@@ -64,7 +65,7 @@ def test_the_version_of_a_log_folder(team: TeamYaml, first_line: str, tmp_path: 
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "version"),
-    [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4), (STAYS, 5), (PATIENCE, 6)],
+    [(OLD, 2), (TAG, 4), (TOP_SPEED, 4), ({"optimize": "on_demand"}, 4), (STAYS, 5), (PATIENCE, 6), (LIFTS, 8)],
 )
 def test_the_version_of_an_mcap_file(
     settings: dict[str, Any], version: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -87,6 +88,7 @@ def test_the_version_of_an_mcap_file(
         ("/r2/odom, fix: {topic: /pose, frame: odom}", 5),
         ("/r2/odom, fix: {topic: /pose, child_frame: imu}", 5),
         ("/r2/odom, initial_pose: /initialpose", 5),
+        ("/r2/odom, lift: /kidnap_status", 6),
     ],
 )
 def test_the_version_of_a_bag_map(odometry: str, version: int, tmp_path: Path) -> None:

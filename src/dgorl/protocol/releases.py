@@ -109,7 +109,8 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
 def without_input_settings(settings: Settings) -> dict[str, Any]:
     """Return nested settings without those that only decide how a robot reads its sensors.
 
-    The measurements already show their effect. They are neither stored nor hashed, so earlier releases read the files.
+    The measurements already show their effect. Neither a journal nor the team's hash has them, so earlier releases
+    can read the journal and join the team.
     """
     return {name: value for name, value in settings.items() if name != "detect_lifts"}
 
@@ -138,7 +139,12 @@ def is_newer_than_0_8(settings: Settings) -> bool:
 
 def is_newer_than_0_9(settings: Settings) -> bool:
     """Return whether version 0.9.0 would reject nested settings, so that a file with them needs a later format."""
-    return "site_map" in settings
+    return "site_map" in settings or is_newer_than_0_11(settings)
+
+
+def is_newer_than_0_11(settings: Settings) -> bool:
+    """Return whether version 0.11.0 would reject nested settings, so that a file with them needs a later format."""
+    return "detect_lifts" in settings
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:

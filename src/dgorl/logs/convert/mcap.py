@@ -25,17 +25,23 @@ from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part, find_unreplayed
 from dgorl.measurements import ClockReading, Fix, known_at
-from dgorl.protocol.releases import is_newer_than_0_4, is_newer_than_0_7, is_newer_than_0_8, is_newer_than_0_9
+from dgorl.protocol.releases import (
+    is_newer_than_0_4,
+    is_newer_than_0_7,
+    is_newer_than_0_8,
+    is_newer_than_0_9,
+    is_newer_than_0_11,
+)
 from dgorl.sensing.kinds import is_operator_pose, is_position, robots_of
 
-FORMAT_VERSION = 7
+FORMAT_VERSION = 8
 """The newest version of DGORL's MCAP format.
 
 Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
 Version 3 added ``nlos_probability``, and version 4 tags and the other settings that release 0.4.0 lacks.
 Version 5 added fixes, saved states and the settings that release 0.7.0 lacks.
 Version 6 added ``by_operator`` and the settings that release 0.8.0 lacks.
-Version 7 added the setting ``site_map``.
+Version 7 added the setting ``site_map``, and version 8 ``detect_lifts``.
 """
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
@@ -93,6 +99,8 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Wa
 def _format_version(log: Log) -> int:
     """Return the oldest format version from 2 on that can hold a log, because more releases read it."""
     runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
+    if any(map(is_newer_than_0_11, (log.configuration, *runs))):
+        return 8
     if any(map(is_newer_than_0_9, (log.configuration, *runs))):
         return 7
     if any(map(is_newer_than_0_8, (log.configuration, *runs))) or any(map(is_operator_pose, log.measurements)):
