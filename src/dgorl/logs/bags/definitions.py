@@ -9,7 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError
 from dgorl.logs.bags.fields import MESSAGE, PLAIN
-from dgorl.logs.bags.message_types import BULK_TYPES, KIDNAP_STATUS, PX4_ODOMETRY, STANDARD_TYPES, WHEEL_DROPS
+from dgorl.logs.bags.message_types import (
+    BULK_TYPES,
+    KIDNAP_STATUS,
+    PX4_LOCAL_POSITION,
+    PX4_ODOMETRY,
+    STANDARD_TYPES,
+    WHEEL_DROPS,
+)
 
 if TYPE_CHECKING:
     from rosbags.typesys.store import Typestore
@@ -20,6 +27,9 @@ _PX4_ODOMETRY_FIELDS = (
     "float32[3] orientation_variance", "float32[3] velocity_variance", "uint8 reset_counter", "int8 quality",
 )  # fmt: skip
 """The fields of VehicleOdometry in PX4 1.14 and later. ROS 2 Humble bags, which are common, store no definitions."""
+_PX4_POSITIONS = ("position",), ("x", "y", "z")
+_PX4_HEADINGS = ("q",), ("heading", "xy_valid", "xy_reset_counter", "heading_reset_counter")
+"""The sets of fields in which the releases of PX4 give a pose."""
 _FLAG_DEFINITIONS = {
     KIDNAP_STATUS: "std_msgs/Header header\nbool is_kidnapped",
     WHEEL_DROPS[0]: "uint8 wheel\nuint8 state",
@@ -59,7 +69,7 @@ def types_of(stored: Iterable[tuple[str, str]], msgs: Path | None) -> Typestore:
         if text and name not in BULK_TYPES:
             with suppress(Exception):  # The parser raises several unrelated exception types.
                 found = _parse(name, text)
-                parsed |= {kind: each for kind, each in found.items() if _has_fields_of(each, expected.get(kind))}
+                parsed |= {kind: each for kind, each in found.items() if _is_readable(kind, each, expected)}
     types, available = get_typestore(Stores.EMPTY), {**standard, **parsed}
     # Registering a type generates code, so the standard types are registered only if something may refer to them.
     types.register(available if msgs is not None else _with_dependencies(names, available))
@@ -80,9 +90,12 @@ def define(types: Typestore, msgs: Path, wanted: Collection[str]) -> None:
         _register(types, file, packages)
 
 
-def _has_fields_of(definition: Any, standard: Any | None) -> bool:
-    """Return whether a definition has each field of the ``standard`` one. Releases of ROS only add fields to these."""
-    return standard is None or all(field in definition[1] for field in standard[1])
+def _is_readable(kind: str, definition: Any, standard: Mapping[str, Any]) -> bool:
+    """Return whether a definition has the fields that the readers use. ROS only adds fields to a ``standard`` one."""
+    if kind in (PX4_ODOMETRY, PX4_LOCAL_POSITION):
+        names = {name for name, _ in definition[1]}
+        return all(any(names.issuperset(form) for form in forms) for forms in (_PX4_POSITIONS, _PX4_HEADINGS))
+    return kind not in standard or all(field in definition[1] for field in standard[kind][1])
 
 
 def _with_dependencies(names: Iterable[str], available: Mapping[str, Any]) -> dict[str, Any]:

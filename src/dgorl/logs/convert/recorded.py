@@ -13,6 +13,7 @@ from dgorl.configuration import tags_in
 from dgorl.errors import LogError, MeasurementError
 from dgorl.io.text import brief
 from dgorl.logs.bags.bag import Bag
+from dgorl.logs.bags.files import reporting_damage
 from dgorl.logs.convert.mcap import ABOUT, FORMAT_VERSION, TICKS, About
 from dgorl.logs.convert.messages import CLASSES, TICK, message_of
 from dgorl.logs.convert.parts import changed_settings, name_of
@@ -65,7 +66,8 @@ def read_exported_log(bag: Bag, watch: Watch) -> Log:
     count = sum(bag.topics[name].count for name in takes)
     for channel, _, data in watch(bag.records(takes), count):
         takes[channel.topic](bag.decode(channel, data))
-    live = None if about.live is None else Live(about.live, _steps(bag, about.live, about, ticks, parts))
+    with reporting_damage(bag.path):  # The stored definition of an update may lack a field.
+        live = None if about.live is None else Live(about.live, _steps(bag, about.live, about, ticks, parts))
     restored: Iterable[Measurement] = (m for part in parts.values() for m in part if not isinstance(m, ClockReading))
     if live is not None:  # A restarted agent receives measurements again, and its initial poses are stored as priors.
         restored = {m for m in restored if not (isinstance(m, RelativePose) and m.prior)}
@@ -109,12 +111,13 @@ def _measured(
     def take(message: Any) -> None:
         try:
             measured = kind(**{name: value(getattr(message, name)) for name, value in decode})
+            part = parts[message.part]
         except (MeasurementError, TypeError, AttributeError) as error:
             raise LogError(bag.path, None, f"a {kind.__name__} message is invalid: {error}") from error
         for robot in (measured.robot, measured.peer) if kind is ClockReading else robots_of(measured):
             if robot not in members:
                 raise LogError(bag.path, None, f"a {kind.__name__} message names the unknown robot `{brief(robot)}`")
-        parts[message.part].append(measured)
+        part.append(measured)
 
     return take
 

@@ -89,9 +89,15 @@ class Contents:
 def contents(path: str | Path) -> Contents:
     """Read a journal. Signatures are not verified again. Raises LogError if the journal cannot be read."""
     path = Path(path)
+    damage = ""
     try:
         with closing(connect_read_only(path)) as database:
-            found = replace(_contents(path, database), damage=_find_damage(path, database))
+            damage = _find_damage(path, database)
+            found = replace(_contents(path, database), damage=damage)
+    except MemoryError as error:  # A damaged entry can claim any size.
+        if not damage:
+            raise
+        raise LogError(path, None, f"the journal is damaged: {damage}; {DAMAGE_ADVICE}") from error
     except JournalError as error:
         raise LogError(path, None, str(error)) from error
     except (sqlite3.Error, OSError, KeyError, ValueError) as error:

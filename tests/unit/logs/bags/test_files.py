@@ -231,3 +231,21 @@ def test_a_damaged_definition_of_a_standard_type_is_replaced(
     assert old in file.read_bytes()
     file.write_bytes(file.read_bytes().replace(old, new))
     assert_whole_team(formats.read(bag))
+
+
+@pytest.mark.parametrize(("old", "new"), [(b"] position", b"] positioo"), (b"[4] q", b"[4] p")])
+def test_px4_odometry_without_a_pose_is_refused(tmp_path: Path, old: bytes, new: bytes) -> None:
+    messages = [team.record("/fmu/out/vehicle_odometry", team.PX4, k, {}) for k in range(COUNT)]
+    file = write_file(tmp_path / "run.mcap", messages)
+    file.write_bytes(file.read_bytes().replace(old, new))
+    with pytest.raises(LogError, match="is not a valid px4_msgs/msg/VehicleOdometry"):
+        formats.read(file)
+
+
+def test_an_export_with_a_damaged_definition_is_refused(tmp_path: Path) -> None:
+    export(team.read(tmp_path, odometry() + ranges()), file := tmp_path / "export.mcap")
+    before, found, after = file.read_bytes().rpartition(b" part\n")
+    assert found
+    file.write_bytes(before + b" paru\n" + after)
+    with pytest.raises(LogError, match="message is invalid"):
+        formats.read(file)

@@ -222,3 +222,19 @@ def test_an_entry_with_a_wrong_type_is_reported_as_damage(path, change):
         database.execute(f"UPDATE entries SET {change} WHERE kind = 2")
     with pytest.raises(LogError, match="is damaged; copy the journal"):
         contents(path)
+
+
+def test_erased_bytes_never_end_in_another_error(path):
+    """Erased flash memory reads as 0xFF, so that an entry claims gigabytes."""
+    with contextlib.closing(open_journal(path)) as journal:
+        record_updates(journal, 4)
+    with contextlib.closing(sqlite3.connect(path)) as database:
+        (page,) = database.execute("SELECT rootpage FROM sqlite_master WHERE name = 'entries'").fetchone()
+    whole, refusals = path.read_bytes(), 0
+    for start in range(4096 * page - 900, 4096 * page - 40, 3):
+        path.write_bytes(whole[:start] + b"\xff" * 40 + whole[start + 40 :])
+        try:
+            contents(path)
+        except LogError:
+            refusals += 1
+    assert refusals > 100
