@@ -12,8 +12,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
-from dgorl.errors import ConfigurationError
-from dgorl.io.input_files import read_input
+from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import CANDIDATES, TAGS
 from dgorl.io.text import (
     MAX_COORDINATE_M,
@@ -27,7 +26,7 @@ from dgorl.io.text import (
     nearest,
     of_type,
 )
-from dgorl.io.yaml_files import PlainYamlError, plain_yaml
+from dgorl.io.yaml_files import YamlFile
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.occupancy.setting import to_map, with_map_beside
 from dgorl.runtime.pickles import restorable
@@ -639,11 +638,9 @@ def _changed(settings: Any, prefix: str = "") -> Iterator[str]:
 def load(path: str | Path) -> Mapping[str, Any]:
     """Return the settings in a YAML file as nested data. Raises ConfigurationError with the file and line."""
     try:
-        data, _ = plain_yaml(read_input(Path(path)).decode("utf-8"))
-    except (OSError, UnicodeDecodeError) as error:
-        raise ConfigurationError(f"{path}: cannot be read: {getattr(error, 'strerror', 'not UTF-8 text')}") from error
-    except PlainYamlError as error:
-        raise ConfigurationError(f"{path}:{error.line}: {error}") from error
+        data = YamlFile(Path(path), allows_duplicates=True).data
+    except LogError as error:
+        raise ConfigurationError(str(error)) from error
     if data is None:
         return {}
     if not isinstance(data, dict):

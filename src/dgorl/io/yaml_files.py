@@ -2,12 +2,53 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+import re
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import yaml
 
+from dgorl.errors import ConfigurationError, LogError
 from dgorl.io import size_limits
+from dgorl.io.input_files import open_text
+from dgorl.io.text import quoted
+
+
+class YamlFile:
+    """Reads a YAML file. ``data`` is its content, and ``lines`` holds the line of each dotted key.
+
+    A file that ``is_lenient`` may have no-break spaces and capitals in its top-level keys, and its names stay text.
+    If it ``allows_duplicates``, the last value of a key counts. Raises LogError with the line and the cause.
+    """
+
+    def __init__(self, path: Path, *, is_lenient: bool = False, allows_duplicates: bool = False) -> None:
+        self.path = path
+        text = _read_text(path)
+        try:
+            self.data, root = plain_yaml(text.replace("\N{NO-BREAK SPACE}", " ") if is_lenient else text)
+        except PlainYamlError as error:
+            raise LogError(path, error.line, str(error)) from error
+        if is_lenient and isinstance(root, yaml.MappingNode):
+            self.data = _construct_leniently(root)
+        self.lines: dict[str, int] = {}
+        for key, line in _list_keys(root):
+            if key in self.lines and not allows_duplicates:
+                what = f"{quoted(key)} appears twice (first in line {self.lines[key]}); remove one of them"
+                raise LogError(path, line, what)
+            self.lines[key] = line
+
+    def error(self, key: str, what: str) -> LogError:
+        """Return an error at the line of a dotted key, or of its nearest parent that is in the file."""
+        while key not in self.lines and "." in key:
+            key = key.rpartition(".")[0]
+        return LogError(self.path, self.lines.get(key), what)
+
+    def locate(self, error: ConfigurationError, section: str = "") -> LogError:
+        """Return an error in the file's settings at the line of the first key that it names, or else of ``section``."""
+        what = str(error).removeprefix(": ")
+        named = (word for word in re.findall(r"[\w.-]+", what) if word in self.lines)
+        return self.error(next(named, section), what)
 
 
 class PlainYamlError(ValueError):
@@ -98,11 +139,24 @@ def plain_yaml(text: str) -> tuple[Any, yaml.Node | None]:
         raise PlainYamlError(line, f"not YAML: the character U+{ord(text[error.position]):04X}") from error
 
 
-def with_text_names(root: yaml.Node | None, lists: Collection[str] = ()) -> Any:
-    """Convert a YAML node from :func:`plain_yaml` to Python data, keeping all mapping keys as strings.
+def _read_text(path: Path) -> str:
+    limit = size_limits.YAML_BYTES.maximum
+    text = ""
+    try:
+        with open_text(path) as file:
+            while len(text) <= limit and (block := file.read(65_536)):  # One read would allocate the whole limit.
+                text += block
+    except OSError as error:
+        raise LogError(path, None, f"cannot be read: {error.strerror}") from error
+    if len(text) > limit:
+        raise LogError(path, None, f"the file is larger than the limit of {limit:,} bytes; is this the right file?")
+    return text.rstrip("\0\x1a")  # A power loss leaves zeros at the end, and old editors leave Ctrl-Z.
 
-    YAML would turn a name such as ``01`` or ``no`` into a number or a boolean. The items of the top-level lists whose
-    keys are in ``lists`` are kept as text, too.
+
+def _construct_leniently(root: yaml.MappingNode) -> Any:
+    """Convert a document to Python data, with its top-level keys in lowercase.
+
+    All keys and the items of ``robots`` stay text. YAML would turn the name ``01`` or ``no`` into a number or boolean.
     """
 
     def keep_as_text(node: yaml.Node) -> None:
@@ -112,21 +166,21 @@ def with_text_names(root: yaml.Node | None, lists: Collection[str] = ()) -> Any:
     def visit(node: yaml.Node) -> None:
         for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
             keep_as_text(key)
-            if node is root and str(key.value).lower() in lists and isinstance(value, yaml.SequenceNode):
-                for item in value.value:
-                    keep_as_text(item)
             visit(value)
 
-    if root is None:
-        return None
     visit(root)
+    for key, value in root.value:
+        key.value = str(key.value).lower()
+        if key.value == "robots" and isinstance(value, yaml.SequenceNode):
+            for item in value.value:
+                keep_as_text(item)
     return yaml.SafeLoader("").construct_document(root)
 
 
-def key_lines(node: yaml.Node | None, prefix: str) -> Iterator[tuple[str, int]]:
+def _list_keys(node: yaml.Node | None, prefix: str = "") -> Iterator[tuple[str, int]]:
     """Yield the dotted name and the line number of every key below a YAML node."""
     if isinstance(node, yaml.MappingNode):
         for key, value in node.value:
             name = f"{prefix}{key.value}"
             yield name, key.start_mark.line + 1
-            yield from key_lines(value, f"{name}.")
+            yield from _list_keys(value, f"{name}.")

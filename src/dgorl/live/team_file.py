@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -24,10 +23,9 @@ from dgorl.configuration import (
     suggest_setting,
     supplied_settings,
 )
-from dgorl.errors import ConfigurationError, MeasurementError
-from dgorl.io.input_files import read_input
+from dgorl.errors import ConfigurationError, LogError, MeasurementError
 from dgorl.io.text import as_dict, coerced, nearest
-from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
+from dgorl.io.yaml_files import YamlFile
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
@@ -64,7 +62,10 @@ class TeamFile:
     @staticmethod
     def read(path: Path) -> TeamFile:
         """Read and validate a team file. Raises ConfigurationError with the file and line of any problem."""
-        return _Reader(path).team_file()
+        try:
+            return _Reader(path).team_file()
+        except LogError as error:
+            raise ConfigurationError(str(error)) from error
 
     def signer(self, robot: str, key: Path | None) -> Signer:
         """Load a robot's private key. Raises KeyFileError if it is missing or does not match the team file."""
@@ -137,31 +138,12 @@ class TeamFile:
         return blake2b(json.dumps(agreed, sort_keys=True).encode(), digest_size=HASH_BYTES).digest()
 
 
-class _Reader:
-    """Validates one team file, and knows the line of each key for error messages."""
-
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        try:
-            data = read_input(path)
-            text = data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
-        except (OSError, UnicodeDecodeError) as error:
-            what = getattr(error, "strerror", None) or "not UTF-8 text"
-            raise ConfigurationError(f"{path}: cannot be read: {what}") from error
-        try:
-            self.data, node = plain_yaml(text)
-        except PlainYamlError as error:
-            raise ConfigurationError(f"{path}:{error.line}: {error}") from error
-        if not isinstance(self.data, dict):
-            raise ConfigurationError(f"{path}:1: must be a mapping with `team` and `robots`")
-        self.lines: dict[str, int] = {}
-        for name, number in key_lines(node, ""):
-            if name in self.lines:
-                first = self.lines[name]
-                raise ConfigurationError(f"{path}:{number}: `{name}` appears twice, first in line {first}")
-            self.lines[name] = number
+class _Reader(YamlFile):
+    """Validates one team file."""
 
     def team_file(self) -> TeamFile:
+        if not isinstance(self.data, dict):
+            raise LogError(self.path, 1, "must be a mapping with `team` and `robots`")
         for key in self.data:
             if key not in KEYS:
                 raise self.error(str(key), f"unknown key `{key}`{suggest_setting(str(key), KEYS)}")
@@ -186,13 +168,6 @@ class _Reader:
             MappingProxyType(self._starts(robots, configuration.neighbourhood)),
             self.path,
         )
-
-    def error(self, key: str, what: str) -> ConfigurationError:
-        """Return an error at the line of a dotted key, or of its nearest parent that is in the file."""
-        while key not in self.lines and "." in key:
-            key = key.rpartition(".")[0]
-        line = f":{self.lines[key]}" if key in self.lines else ""
-        return ConfigurationError(f"{self.path}{line}: {what}")
 
     def _mapping(self, key: str, wanted: str) -> dict[Any, Any]:
         """Return an optional section that must be a mapping."""
@@ -246,9 +221,7 @@ class _Reader:
         try:
             configuration = merge(Configuration(), with_map_beside(coerced(changes, Configuration), self.path), "")
         except ConfigurationError as error:
-            what = str(error).removeprefix(": ")
-            named = next((word for word in what.replace("`", " ").split() if word in self.lines), "")
-            raise self.error(named, what) from error
+            raise self.locate(error) from error
         if what := find_distribution_problem(configuration, len(robots)):
             raise self.error("distribution", what)
         neighborhood = configuration.neighbourhood

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Mapping
@@ -12,10 +11,9 @@ from typing import Any
 
 from dgorl.configuration import FIX_SETTINGS, Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
-from dgorl.io.size_limits import BEACONS, ROBOTS, YAML_BYTES
+from dgorl.io.size_limits import BEACONS, ROBOTS
 from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
-from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, with_text_names, yaml_text
-from dgorl.logs.text import text_of
+from dgorl.io.yaml_files import YamlFile, yaml_text
 from dgorl.measurements import LARGEST, valid_name
 from dgorl.occupancy.files import MAP_FILE
 from dgorl.occupancy.setting import to_map, with_map_beside
@@ -149,34 +147,20 @@ def team_text(team: TeamYaml) -> str:
     return yaml_text(data)
 
 
-class _Reader:
-    """Validates one team.yaml, and reports each error with the line of its key."""
+class _Reader(YamlFile):
+    """Validates one team.yaml."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
-        text = text_of(path, YAML_BYTES.maximum).replace("\N{NO-BREAK SPACE}", " ")
-        try:
-            _, node = plain_yaml(text)
-            data = with_text_names(node, lists=("robots",))
-        except PlainYamlError as error:
-            raise LogError(path, error.line, str(error)) from error
-        if not isinstance(data, dict | None):
+        super().__init__(path, is_lenient=True)
+        if not isinstance(self.data, dict | None):
             raise LogError(path, 1, "this file must hold keys and values, such as `robots: [r1, r2]`")
-        self._data = {key.lower(): value for key, value in (data or {}).items() if value is not None}
-        self._lines: dict[str, int] = {}
-        for written, line in key_lines(node, ""):
-            section, dot, rest = written.partition(".")
-            name = section.lower() + dot + rest
-            if name in self._lines:
-                what = f"{quoted(name)} appears twice (first in line {self._lines[name]}); remove one of them"
-                raise LogError(path, line, what)
-            self._lines[name] = line
+        self.data = {key: value for key, value in (self.data or {}).items() if value is not None}
 
     def team(self) -> TeamYaml:
         self._check_version()
-        for key in self._data:
+        for key in self.data:
             if key not in KEYS:
-                raise self._error(key, f"unknown key {quoted(key)}{self._suggest_key(key)}")
+                raise self.error(key, f"unknown key {quoted(key)}{self._suggest_key(key)}")
         robots = self._robots()
         configuration = self._configuration(robots)
         epochs = {name: self._times(name, value) for name, value in self._by_robot("epochs").items()}
@@ -184,9 +168,9 @@ class _Reader:
         for name, spans in carried.items():
             epochs[name] = tuple(sorted({*epochs.get(name, ()), *(down for _, down in spans)}))
         start = None
-        if "start" in self._data:
+        if "start" in self.data:
             start = {name: self._pose(name, value) for name, value in self._by_robot("start").items()}
-        return TeamYaml(robots, epochs, start, self._start_stamp(start), configuration, self._lines, carried)
+        return TeamYaml(robots, epochs, start, self._start_stamp(start), configuration, self.lines, carried)
 
     @staticmethod
     def _suggest_key(key: str) -> str:
@@ -194,48 +178,45 @@ class _Reader:
             return "; a log's team file cannot hold this setting, so move it to a file that you pass with --config"
         return suggest_setting(key, KEYS) or f"; the keys are {', '.join(KEYS)}"
 
-    def _error(self, key: str, what: str) -> LogError:
-        return LogError(self._path, self._lines.get(key), what)
-
     def _check_version(self) -> None:
-        version = coerced(self._data.get("version", FORMAT_VERSION), int)
+        version = coerced(self.data.get("version", FORMAT_VERSION), int)
         if version not in range(1, FORMAT_VERSION + 1):
-            raise self._error(
+            raise self.error(
                 "version",
                 f"this log has format version {brief(version)}, but this DGORL reads 1 to {FORMAT_VERSION}; "
                 "upgrade DGORL",
             )
 
     def _robots(self) -> tuple[str, ...]:
-        if "robots" not in self._data:
+        if "robots" not in self.data:
             return ()
-        robots = self._data["robots"]
+        robots = self.data["robots"]
         if isinstance(robots, str):
             robots = robots.replace(",", " ").split()
         if not isinstance(robots, list) or not robots:
-            raise self._error("robots", "`robots` must list the robots' names, such as [r1, r2]")
+            raise self.error("robots", "`robots` must list the robots' names, such as [r1, r2]")
         if problem := ROBOTS.problem(len(robots)):
-            raise self._error("robots", f"{problem}; list only the robots that are in this log")
+            raise self.error("robots", f"{problem}; list only the robots that are in this log")
         for name in robots:
             if not valid_name(name):
                 hint = "use up to 64 letters, digits, `_`, `-` and dots, and do not use `world`"
-                raise self._error("robots", f"{quoted(name)} cannot be a robot's name; {hint}")
+                raise self.error("robots", f"{quoted(name)} cannot be a robot's name; {hint}")
         name, count = Counter(robots).most_common(1)[0]
         if count > 1:
-            raise self._error("robots", f"robot `{name}` is listed twice; remove one of them")
+            raise self.error("robots", f"robot `{name}` is listed twice; remove one of them")
         return tuple(robots)
 
     def _by_robot(self, key: str) -> Mapping[str, Any]:
-        values = self._data.get(key, {})
+        values = self.data.get(key, {})
         if not isinstance(values, dict):
-            raise self._error(key, f"`{key}` must map robots to values, got {brief(repr(values))}")
+            raise self.error(key, f"`{key}` must map robots to values, got {brief(repr(values))}")
         return values
 
     def _number(self, key: str, written: object) -> float:
         value = coerced(written, float)
         if isinstance(value, bool) or not isinstance(value, int | float) or not abs(value) <= LARGEST:
             what = f"{quoted(key)} must hold numbers within ±{LARGEST:.0e}, got {brief(repr(written))}"
-            raise self._error(key, what)
+            raise self.error(key, what)
         return float(value)
 
     def _times(self, robot: str, value: object) -> tuple[float, ...]:
@@ -245,7 +226,7 @@ class _Reader:
                 f"{quoted(key)} must list the times at which the robot was kidnapped (moved without odometry), such "
                 "as [12.5]"
             )
-            raise self._error(key, f"{what}, got {brief(repr(value))}")
+            raise self.error(key, f"{what}, got {brief(repr(value))}")
         return tuple(sorted(self._number(key, stamp) for stamp in value))
 
     def _spans(self, robot: str, value: object) -> tuple[tuple[float, float], ...]:
@@ -255,38 +236,36 @@ class _Reader:
             if all(up < down for up, down in spans):
                 return spans
         what = f"{quoted(key)} must list when the robot was picked up and put down, such as [[20, 31.5]]"
-        raise self._error(key, f"{what}, got {brief(repr(value))}")
+        raise self.error(key, f"{what}, got {brief(repr(value))}")
 
     def _pose(self, robot: str, value: object) -> tuple[float, float, float]:
         key = f"start.{robot}"
         if not isinstance(value, list) or len(value) != 3:
-            raise self._error(key, f"{quoted(key)} must be [x, y, theta] in m and rad, got {brief(repr(value))}")
+            raise self.error(key, f"{quoted(key)} must be [x, y, theta] in m and rad, got {brief(repr(value))}")
         x, y, theta = (self._number(key, number) for number in value)
         return x, y, theta
 
     def _start_stamp(self, start: Mapping[str, Any] | None) -> Mapping[str, float]:
         key = "start_stamp"
-        if key not in self._data:
+        if key not in self.data:
             return {}
         if start is None:
-            raise self._error(key, "`start_stamp` needs `start`, which gives the poses at that time")
-        if not isinstance(self._data[key], dict):
-            return dict.fromkeys(start, self._number(key, self._data[key]))
+            raise self.error(key, "`start_stamp` needs `start`, which gives the poses at that time")
+        if not isinstance(self.data[key], dict):
+            return dict.fromkeys(start, self._number(key, self.data[key]))
         return {name: self._number(f"{key}.{name}", value) for name, value in self._by_robot(key).items()}
 
     def _configuration(self, robots: tuple[str, ...]) -> Mapping[str, Any]:
-        written = {key: self._data[key] for key in SECTIONS if key in self._data}
+        written = {key: self.data[key] for key in SECTIONS if key in self.data}
         if isinstance(beacons := written.get("beacons"), dict) and (problem := BEACONS.problem(len(beacons))):
-            raise self._error("beacons", f"{problem}; list only the beacons that are in this log")
-        configuration = with_map_beside(coerced(written, Configuration), self._path)
+            raise self.error("beacons", f"{problem}; list only the beacons that are in this log")
+        configuration = with_map_beside(coerced(written, Configuration), self.path)
         try:
             if "site_map" in configuration:  # The log holds the map itself, so that every conversion keeps it.
                 configuration["site_map"] = to_map(configuration["site_map"])
             merge(Configuration(), configuration, "")
         except ConfigurationError as error:
-            what = str(error).removeprefix(": ")
-            key = next((word for word in re.findall(r"[\w.-]+", what) if word in self._lines), "")
-            raise self._error(key, what) from error
+            raise self.locate(error) from error
         for name in sorted(set(configuration.get("beacons", ())) & set(robots)):
-            raise self._error(f"beacons.{name}", f"`{name}` is both a robot and a beacon; rename one of them")
+            raise self.error(f"beacons.{name}", f"`{name}` is both a robot and a beacon; rename one of them")
         return configuration

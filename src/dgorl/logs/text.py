@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import io
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
@@ -16,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.errors import LogError, MeasurementError
-from dgorl.io.input_files import open_input
+from dgorl.io.input_files import open_text
 from dgorl.io.size_limits import LINE_BYTES
 from dgorl.io.text import quoted
 from dgorl.se2 import Array
@@ -30,47 +29,13 @@ CHUNK_LINES = 10_000
 _BLOCK_CHARACTERS = 65_536
 _OTHER_BREAKS = "\v\f\x1c\x1d\x1e\x85\u2028\u2029"
 """``str.splitlines`` splits at these characters too, although they do not end a line of a file."""
-_BYTE_ORDER_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
-_BINARY_FORMATS = {
-    b"PK\x03\x04": "a spreadsheet or a ZIP archive; export it as CSV or unpack it",
-    b"\xd0\xcf\x11\xe0": "a spreadsheet; export it as CSV",
-    b"\x1f\x8b": "compressed with gzip; unpack it",
-    b"version https://git-lfs": "a Git LFS pointer; run `git lfs pull`",
-}
-
-
-def _as_windows_1252(error: UnicodeError) -> tuple[str, int]:
-    if not isinstance(error, UnicodeDecodeError):
-        raise error
-    return error.object[error.start : error.end].decode("cp1252", "replace"), error.end
-
-
-codecs.register_error("dgorl-windows-1252", _as_windows_1252)
-
-
-def _encoding_of(path: Path, start: bytes) -> str:
-    for signature, what in _BINARY_FORMATS.items():
-        if start.startswith(signature):
-            raise LogError(path, None, f"this is not a text file: it is {what}")
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if start.startswith(mark):
-            return encoding
-    even, odd = start[0:8:2], start[1:8:2]
-    if len(start) >= 8 and any(even) != any(odd):
-        return "utf-16-le" if any(even) else "utf-16-be"
-    return "utf-8-sig"
 
 
 def lines_of(path: Path) -> Generator[str, None, None]:
     r"""Yield the lines of a text file, with every kind of line break turned into ``\n``.
 
-    The file may be in UTF-8, UTF-16 or UTF-32. Bytes that are not valid UTF-8 are read as Windows-1252. The zero bytes
-    that a power loss leaves at the end are dropped. Raises LogError if the file cannot be read or a line is too long.
+    The zero bytes that a power loss leaves at the end are dropped. Raises LogError if the file cannot be read or a line
+    is too long.
     """
     with closing(line_blocks(path)) as blocks:
         yield from chain.from_iterable(blocks)
@@ -79,40 +44,32 @@ def lines_of(path: Path) -> Generator[str, None, None]:
 def line_blocks(path: Path) -> Generator[list[str], None, None]:
     """Yield the lines of :func:`lines_of` in lists, which is faster than one by one."""
     try:
-        with open_input(path) as file:
-            encoding = _encoding_of(path, file.peek(32))
-            errors = "dgorl-windows-1252" if encoding == "utf-8-sig" else "replace"
-            with io.TextIOWrapper(file, encoding, errors) as text:
-                longest, number = LINE_BYTES.maximum, 0
-                # A block is shorter than the limit, so only its last line can be too long.
-                while block := text.read(min(_BLOCK_CHARACTERS, longest)):
-                    is_plain = not any(character in block for character in _OTHER_BREAKS)
-                    lines = block.splitlines(keepends=True) if is_plain else io.StringIO(block).readlines()
-                    last = lines.pop()
-                    number += len(lines) + 1
-                    yield lines
-                    if not last.endswith("\n"):
-                        last += text.readline(longest + 1 - len(last))
-                    if not last.endswith("\n"):
-                        if len(last) > longest:
-                            what = f"this line is longer than the limit of {longest:,} bytes; the file may be damaged"
-                            raise LogError(path, number, what)
-                        last = last.rstrip("\0\x1a")
-                    yield [last]
+        with open_text(path) as text:
+            longest, number = LINE_BYTES.maximum, 0
+            # A block is shorter than the limit, so only its last line can be too long.
+            while block := text.read(min(_BLOCK_CHARACTERS, longest)):
+                is_plain = not any(character in block for character in _OTHER_BREAKS)
+                lines = block.splitlines(keepends=True) if is_plain else io.StringIO(block).readlines()
+                last = lines.pop()
+                number += len(lines) + 1
+                yield lines
+                if not last.endswith("\n"):
+                    last += text.readline(longest + 1 - len(last))
+                if not last.endswith("\n"):
+                    if len(last) > longest:
+                        what = f"this line is longer than the limit of {longest:,} bytes; the file may be damaged"
+                        raise LogError(path, number, what)
+                    last = last.rstrip("\0\x1a")
+                yield [last]
     except FileNotFoundError as error:
         raise LogError(path, None, "no such file") from error
     except OSError as error:
         raise LogError(path, None, f"cannot be read: {error.strerror}") from error
 
 
-def text_of(path: Path, limit: int | None = None) -> str:
-    """Return a whole text file, decoded as by :func:`lines_of`. Raises LogError for more than ``limit`` characters."""
-    text = io.StringIO()
-    for line in lines_of(path):
-        text.write(line)
-        if limit is not None and text.tell() > limit:
-            raise LogError(path, None, f"the file is larger than the limit of {limit:,} bytes; is it the right file?")
-    return text.getvalue()
+def text_of(path: Path) -> str:
+    """Return a whole text file, as read by :func:`lines_of`."""
+    return "".join(lines_of(path))
 
 
 def number_of(field: str) -> float | None:

@@ -16,8 +16,7 @@ import numpy as np
 
 from dgorl.errors import LogError
 from dgorl.io import size_limits
-from dgorl.io.input_files import read_input
-from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml, yaml_text
+from dgorl.io.yaml_files import YamlFile, yaml_text
 from dgorl.occupancy.grid import FREE, OCCUPIED, STRIP_ROWS, UNKNOWN, Cells, OccupancyMap
 
 REMEDY = "give the YAML file that Nav2's map saver wrote beside the image"
@@ -84,26 +83,22 @@ def write_map(site_map: OccupancyMap, folder: Path) -> None:
 
 def _read_description(path: Path) -> _Description:
     try:
-        content, root = plain_yaml(read_input(path).decode("utf-8-sig"))
-    except OSError as error:
-        raise LogError(path, None, f"cannot be read: {error.strerror}; {REMEDY}") from error
-    except UnicodeDecodeError as error:
-        raise LogError(path, None, f"this is not UTF-8 text; {REMEDY}") from error
-    except PlainYamlError as error:
-        raise LogError(path, error.line, f"{error}; {REMEDY}") from error
+        file = YamlFile(path, allows_duplicates=True)
+    except LogError as error:
+        raise LogError(path, error.line, f"{error.what}; {REMEDY}") from error
+    content = file.data
     if isinstance(content, dict) and isinstance(content.get("mode"), str):
         content["mode"] = content["mode"].lower()
-    lines = dict(key_lines(root, ""))
     try:
         description = msgspec.convert(content, _Description, strict=False)
     except msgspec.ValidationError as error:
-        line = next((line for name, line in lines.items() if f"`$.{name}" in str(error)), None)
+        line = next((line for name, line in file.lines.items() if f"`$.{name}" in str(error)), None)
         raise LogError(path, line, f"this is not an occupancy map: {str(error).replace('$.', '')}; {REMEDY}") from error
     x, y, yaw = description.origin
     if isnan(yaw):  # The map saver of ROS 1 writes that for a grid without an orientation.
         description = msgspec.structs.replace(description, origin=(x, y, 0.0))
     if not all(map(isfinite, description.origin)):
-        raise LogError(path, lines["origin"], f"`origin` must be three finite numbers; {REMEDY}")
+        raise file.error("origin", f"`origin` must be three finite numbers; {REMEDY}")
     return description
 
 

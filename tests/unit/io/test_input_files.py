@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from dgorl.cli.main import main
-from dgorl.io.input_files import read_input, remembering_pipes
+from dgorl.io.input_files import open_input, remembering_pipes
 from dgorl.live.team_file import TeamFile
 from dgorl.logs.text import text_of
 
@@ -41,4 +41,5 @@ def test_a_regular_file_is_read_again(tmp_path):
     with remembering_pipes():
         for content in (b"old", b"new"):
             (tmp_path / "file").write_bytes(content)
-            assert read_input(tmp_path / "file") == content
+            with open_input(tmp_path / "file") as file:
+                assert file.read() == content

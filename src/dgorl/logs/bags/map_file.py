@@ -10,7 +10,7 @@ from typing import Any, get_args
 from dgorl.configuration import Configuration, OdometryType, merge
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.text import brief, nearest, quoted
-from dgorl.io.yaml_files import PlainYamlError, key_lines, plain_yaml
+from dgorl.io.yaml_files import YamlFile
 from dgorl.logs.bags.axes import DIRECTIONS, is_axes_code
 from dgorl.logs.bags.mapping import (
     HEIGHTS,
@@ -30,7 +30,6 @@ from dgorl.logs.bags.mapping import (
     Stamps,
     Vector,
 )
-from dgorl.logs.text import text_of
 from dgorl.measurements import LARGEST, SMALLEST_SIGMA, valid_name
 
 KEYS = ("version", "stamps", "robots", "beacons", *SECTIONS, HEIGHTS, POSES)
@@ -53,28 +52,16 @@ def read_map(path: Path) -> BagMap:
     """Read a topic map file of any released version. Raises LogError with the line of the wrong key."""
     if not path.exists():
         raise LogError(path, None, "no such file; `dgorl inspect BAG --write topics.yaml` creates one")
-    try:
-        data, node = plain_yaml(text_of(path))
-    except PlainYamlError as error:
-        raise LogError(path, error.line, str(error)) from error
-    lines: dict[str, int] = {}
-    for name, line in key_lines(node, ""):
-        if name in lines:
-            raise LogError(path, line, f"{quoted(name)} occurs twice (first in line {lines[name]}); remove one")
-        lines[name] = line
-    return _Reader(path, lines).whole(data)
+    return _Reader(path).whole()
 
 
-class _Reader:
-    """Validates the content of one topic map file. ``lines`` gives the line number of each dotted key."""
+class _Reader(YamlFile):
+    """Validates one topic map file."""
 
-    def __init__(self, path: Path, lines: Mapping[str, int]) -> None:
-        self.path, self.lines = path, lines
-
-    def whole(self, data: Any) -> BagMap:
-        if isinstance(data, dict):  # A newer map has unknown keys, so its version is the more useful message.
-            self._check_version(data.get("version", 1))
-        data = self._mapping("", data, KEYS)
+    def whole(self) -> BagMap:
+        if isinstance(self.data, dict):  # A newer map has unknown keys, so its version is the more useful message.
+            self._check_version(self.data.get("version", 1))
+        data = self._mapping("", self.data, KEYS)
         robots = {str(name): self._robot(str(name), value) for name, value in self._named("robots", data).items()}
         if not robots:
             raise self._error("robots", "must name the robots, as in {r1: {odometry: /r1/odom}}")
@@ -95,7 +82,7 @@ class _Reader:
         try:
             merge(Configuration(), {"beacons": beacons}, "")
         except ConfigurationError as error:
-            raise LogError(self.path, self.lines.get("beacons"), str(error).removeprefix(": ")) from error
+            raise self.locate(error, "beacons") from error
         return BagMap(self.path, robots, tuple(readings), self._stamps(data.get("stamps")), self.lines, beacons)
 
     def _check_version(self, version: Any) -> None:
@@ -107,7 +94,7 @@ class _Reader:
             )
 
     def _error(self, key: str, what: str) -> LogError:
-        return LogError(self.path, self.lines.get(key), f"{quoted(key)} {what}" if key else what)
+        return self.error(key, f"{quoted(key)} {what}" if key else what)
 
     def _mapping(self, key: str, value: Any, known: Collection[str]) -> dict[str, Any]:
         if not isinstance(value, dict):
@@ -116,7 +103,7 @@ class _Reader:
             if name not in known:
                 where = f"{key}.{name}" if key else str(name)
                 hint = nearest(str(name), known) or f"; the keys are {', '.join(known)}"
-                raise LogError(self.path, self.lines.get(where), f"unknown key {quoted(where)}{hint}")
+                raise self.error(where, f"unknown key {quoted(where)}{hint}")
         return value
 
     def _named(self, key: str, data: Mapping[str, Any]) -> dict[Any, Any]:
