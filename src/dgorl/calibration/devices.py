@@ -13,7 +13,8 @@ from dgorl.calibration.statistics import Z_95, Value, interval
 from dgorl.configuration import Configuration, OdometryType
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import Parameter, prior_covariance
-from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type, motion_settings
+from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type
+from dgorl.evaluation.calibrated_settings import RANGE_OFFSET, SETTINGS, Setting
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement
 from dgorl.se2 import Array
@@ -31,12 +32,12 @@ def fit_devices(
     """
     offsets = _range_offsets(calibration, configuration)
     for name in sorted(rows):
-        motion = motion_settings(configuration, name)
         found = {
-            "linear_scale": weighted_mean(calibration, ("speed_scale",), motion.linear_scale, name),
-            "angular_scale": weighted_mean(calibration, ("turn_scale", "spot_turn_scale"), motion.angular_scale, name),
-            "range_offset": offsets.get(name),
+            setting.name: fit_setting(calibration, setting, setting.value_in(configuration, name), name)
+            for setting in SETTINGS
+            if setting.is_per_robot
         }
+        found["range_offset"] = offsets.get(name)
         values = {setting: value for setting, value in found.items() if value is not None}
         others: dict[str, Any] = {k: v for k, v in configuration.devices.get(name, {}).items() if k not in values}
         kind = _odometry_type(log, calibration, name, found["angular_scale"])
@@ -88,28 +89,30 @@ def _range_offsets(calibration: TeamCalibration, configuration: Configuration) -
         return {}
     pairs = [calibration.parameters[k] for k in rows]
     belongs = np.array([[name in pair.robots for name in names] for pair in pairs], dtype=float)
-    split = -np.linalg.pinv(belongs) @ (np.eye(len(rows)) - _weights(pairs))
-    found = {name: _combine(calibration, rows, weight, 1.0) for name, weight in zip(names, split, strict=True)}
+    split = np.linalg.pinv(belongs) @ (np.eye(len(rows)) - _weights(pairs))
+    biases = {name: _combine(calibration, rows, weight) for name, weight in zip(names, split, strict=True)}
     configured = {name: configuration.devices.get(name, {}).get("range_offset", 0.0) for name in names}
-    return {name: shifted(value, configured[name]) for name, value in found.items() if value is not None}
+    return {name: _correct(RANGE_OFFSET, configured[name], bias) for name, bias in biases.items() if bias is not None}
 
 
-def shifted(value: Value, by: float) -> Value:
-    """Return a value and its interval with a constant added."""
-    return Value(value.value + by, value.low + by, value.high + by)
-
-
-def weighted_mean(
-    calibration: TeamCalibration, names: Sequence[str], times: float = 1.0, robot: str | None = None
+def fit_setting(
+    calibration: TeamCalibration, setting: Setting, configured: float, robot: str | None = None
 ) -> Value | None:
-    """Return the inverse-variance weighted mean of the parameters with these names, multiplied by ``times``.
+    """Return a setting, corrected by the inverse-variance weighted mean of its parameters.
 
     ``robot`` selects those of one robot. Returns None unless the log has at least halved the mean's prior σ.
     """
-    rows = [k for k, p in enumerate(calibration.parameters) if p.name in names and robot in (None, *p.robots)]
-    if not any(calibration.parameters[k].released for k in rows):
+    parameters = calibration.parameters
+    rows = [k for k, p in enumerate(parameters) if p.name in setting.parameters and robot in (None, *p.robots)]
+    if not any(parameters[k].released for k in rows):
         return None
-    return _combine(calibration, rows, _weights([calibration.parameters[k] for k in rows]), times)
+    mean = _combine(calibration, rows, _weights([parameters[k] for k in rows]))
+    return None if mean is None else _correct(setting, configured, mean)
+
+
+def _correct(setting: Setting, configured: float, estimate: Value) -> Value:
+    low, high = sorted(setting.correct(configured, end) for end in (estimate.low, estimate.high))
+    return Value(setting.correct(configured, estimate.value), low, high)
 
 
 def _weights(parameters: Sequence[LearnedParameter]) -> Array:
@@ -117,8 +120,8 @@ def _weights(parameters: Sequence[LearnedParameter]) -> Array:
     return np.asarray(weight / weight.sum())
 
 
-def _combine(calibration: TeamCalibration, rows: Sequence[int], weight: Array, times: float) -> Value | None:
-    """Return a weighted sum of parameters, multiplied by ``times``, unless the log has not halved its prior σ."""
+def _combine(calibration: TeamCalibration, rows: Sequence[int], weight: Array) -> Value | None:
+    """Return a weighted sum of parameters, unless the log has not halved its prior σ."""
     if calibration.covariance is None:
         return None
     selected = [calibration.parameters[k] for k in rows]
@@ -126,4 +129,4 @@ def _combine(calibration: TeamCalibration, rows: Sequence[int], weight: Array, t
     variance = float(weight @ calibration.covariance[np.ix_(rows, rows)] @ weight)
     if not 0.0 < variance <= weight @ prior @ weight / 4:
         return None
-    return interval(times * float(weight @ [each.value for each in selected]), Z_95 * abs(times) * variance**0.5)
+    return interval(float(weight @ [each.value for each in selected]), Z_95 * variance**0.5)

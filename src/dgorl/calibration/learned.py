@@ -9,7 +9,7 @@ from statistics import median
 from typing import Any, Literal
 
 from dgorl.calibration.clear_ranges import replay_clear_links
-from dgorl.calibration.devices import fit_devices, shifted, weighted_mean
+from dgorl.calibration.devices import fit_devices, fit_setting
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.recording import FITTED_KINDS
 from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
@@ -18,8 +18,8 @@ from dgorl.errors import LogError
 from dgorl.estimate import Estimate, LearnedParameter, TeamCalibration
 from dgorl.estimator.optimization.calibration.priors import Provenance
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
-from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.evaluation.calibrated_settings import SETTINGS
 from dgorl.evaluation.clear_links import with_clear_biases
 from dgorl.evaluation.sensors import NOISE
 from dgorl.logs.log import Log
@@ -95,10 +95,10 @@ def _team_fits(
 ) -> list[Fit]:
     """Convert a calibration into team-wide settings, with one fit per sensor type in the log."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
-    values = {"motion": _odometry_settings(calibration, configuration, log.robots)}
-    values |= {
-        BY_NAME[kind].section: _sensor_settings(calibration, scatter, kind, log, configuration) for kind in FITTED_KINDS
-    }
+    sections = "motion", *(BY_NAME[kind].section for kind in FITTED_KINDS)
+    values = {section: _team_settings(calibration, section, configuration, log.robots) for section in sections}
+    for kind in FITTED_KINDS:
+        values[BY_NAME[kind].section] |= _noise_settings(calibration, scatter, kind, log, configuration)
     fits = []
     for section, found in values.items():
         if count := sum(n for (of, _), n in rows.items() if of == section):
@@ -114,49 +114,35 @@ def _section_and_robots(m: Any) -> tuple[str, tuple[str, ...]]:
     return next(kind.section for kind in KINDS if isinstance(m, kind.measurement)), robots_of(m)
 
 
-def _odometry_settings(
-    calibration: TeamCalibration, configuration: Configuration, robots: Sequence[str]
+def _team_settings(
+    calibration: TeamCalibration, section: str, configuration: Configuration, robots: Sequence[str]
 ) -> dict[str, Value]:
-    """Convert the calibration into team-wide odometry settings: speed scale, turn scale and time lag.
-
-    The turn scale is the weighted mean of the scales for turning while driving and for turning on the spot.
-    """
-    found: dict[str, Value | None] = {}
-    for setting, names in (("linear_scale", ("speed_scale",)), ("angular_scale", ("turn_scale", "spot_turn_scale"))):
-        configured = {getattr(motion_settings(configuration, robot), setting) for robot in robots}
-        measured = {robot for p in calibration.parameters if p.name in names and p.released for robot in p.robots}
+    """Return the offsets, scales and other settings of one section that the calibration determines for all robots."""
+    found = {}
+    for setting in (each for each in SETTINGS if each.section == section):
+        configured = {setting.value_in(configuration, robot) for robot in robots}
+        released = (p for p in calibration.parameters if p.name in setting.parameters and p.released)
+        measured = {robot for p in released for robot in p.robots}
         # A value for the team would also apply to robots that are configured differently, or were not measured.
-        if len(configured) == 1 and measured.issuperset(robots):
-            found[setting] = weighted_mean(calibration, names, configured.pop())
-    if lag := weighted_mean(calibration, ("lag",)):
-        found["lag"] = shifted(lag, configuration.motion.lag)
-    return {name: value for name, value in found.items() if value is not None}
+        if setting.is_per_robot and (len(configured) > 1 or not measured.issuperset(robots)):
+            continue
+        if value := fit_setting(calibration, setting, configured.pop()):
+            found[setting.name] = value
+    return found
 
 
-def _sensor_settings(
+def _noise_settings(
     calibration: TeamCalibration, scatter: Mapping[str, float], kind: str, log: Log, configuration: Configuration
 ) -> dict[str, Value]:
-    """Convert the calibration of one kind of measurement (range, RSSI or bearing) to configuration settings."""
-    found: dict[str, Value | None] = {}
-    if kind == "rssi":
-        found["rssi_at_1m_dbm"] = weighted_mean(calibration, ("rssi_at_1m",))
-        found["path_loss_exponent"] = weighted_mean(calibration, ("path_loss_exponent",))
-    else:
-        error = weighted_mean(calibration, (f"{kind}_bias", f"{kind}_offset"), -1.0)
-        offset = getattr(configuration, BY_NAME[kind].section).offset
-        found["offset"] = error and shifted(error, offset)
-        if kind == "range":
-            found["scale"] = weighted_mean(calibration, ("range_scale",), configuration.ranging.scale)
+    """Return the standard deviations of one kind of measurement, if the log determines them."""
     factors = [level for level in calibration.noise if level.name == f"{kind}{NOISE}" and level.released]
     factor, sigma = (median(f.value for f in factors), median(f.sigma for f in factors)) if factors else (0.0, 0.0)
     if kind in scatter:
         # A supplied noise is only ever raised, so the allowance for correlated errors is left to each run.
         count = sum(isinstance(m, BY_NAME[kind].measurement) for m in log.measurements)
         factor, sigma = scatter[kind] * (count >= FEWEST), scatter[kind] / sqrt(count)
-    if factor:
-        for name, stated in _sigmas(kind, log, configuration).items():
-            found[name] = interval(stated * factor, Z_95 * stated * sigma, 0.0)
-    return {name: value for name, value in found.items() if value is not None}
+    sigmas = _sigmas(kind, log, configuration) if factor else {}
+    return {name: interval(stated * factor, Z_95 * stated * sigma, 0.0) for name, stated in sigmas.items()}
 
 
 def _sigmas(kind: str, log: Log, configuration: Configuration) -> dict[str, float]:
@@ -173,32 +159,31 @@ def _sigmas(kind: str, log: Log, configuration: Configuration) -> dict[str, floa
 
 def _individual_fits(calibration: TeamCalibration, rows: Mapping[tuple[str, tuple[str, ...]], int]) -> Iterator[Fit]:
     """Yield the calibration of each single robot and robot pair, limited to the parameters that the data determines."""
-    found: dict[tuple[str, tuple[str, ...]], dict[str, Value]] = {}
+    found: dict[tuple[str, str, tuple[str, ...]], dict[str, Value]] = {}
     for learned in (*calibration.parameters, *calibration.noise):
         if learned.robots and learned.released:
             robots = tuple(sorted(learned.robots)) if learned.name == f"range{NOISE}" else learned.robots
-            selected = found.setdefault((_section(learned), robots), {})
+            selected = found.setdefault((*_find_table(learned), robots), {})
             selected[learned.name] = interval(learned.value, Z_95 * learned.sigma)
-    for (section, robots), values in sorted(found.items()):
-        whole, pair = "motion" if section == MOUNTING else section.partition(" ")[0], set(robots)
+    for (title, section, robots), values in sorted(found.items()):
         count = sum(
             n
             for (s, robots_involved), n in rows.items()
-            if s == whole and (set(robots_involved) == pair or robots_involved[:1] == robots)
+            if s == section and (set(robots_involved) == set(robots) or robots_involved[:1] == robots)
         )
-        yield Fit(section, count, values, of=", ".join(robots))
+        yield Fit(title, count, values, of=", ".join(robots))
 
 
-def _section(learned: LearnedParameter) -> str:
-    """Return the title of the table in which a calibration parameter is printed.
+def _find_table(learned: LearnedParameter) -> tuple[str, str]:
+    """Return the title of the table in which a calibration parameter is printed, and its sensor's section.
 
     The odometry parameters are split over four tables, so that each fits the width of a terminal.
     """
     kind = BY_NAME.get(learned.name.partition("_")[0])
     if learned.name in MOUNTING_PARAMETERS:
-        return MOUNTING
+        return MOUNTING, "motion"
     if learned.name in MOTION_PARAMETERS and not learned.name.endswith("_scale"):
-        return "motion drift"
+        return "motion drift", "motion"
     if kind is None:
-        return "motion noise" if learned.name.endswith(NOISE) else "motion"
-    return kind.section
+        return ("motion noise" if learned.name.endswith(NOISE) else "motion"), "motion"
+    return kind.section, kind.section

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from math import log
-from operator import mul, sub
+from operator import mul
 from statistics import median, mode
 from typing import Any, NamedTuple
 
 from dgorl.configuration import Configuration
 from dgorl.estimate import TeamCalibration
-from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.evaluation.calibrated_settings import (
+    ANGULAR_SCALE,
+    BEARING_OFFSET,
+    LINEAR_SCALE,
+    RANGE_OFFSET,
+    RSSI_AT_1M,
+    Setting,
+)
 from dgorl.evaluation.clear_links import LEAST_OFFSET_M, with_clear_biases
 from dgorl.evaluation.records import Records
 from dgorl.sensing.kinds import BY_NAME
@@ -37,20 +44,6 @@ NOISE = "_noise"
 """The suffix of the calibration parameters that scale a sensor's configured standard deviation."""
 
 
-class Setting(NamedTuple):
-    """The configuration setting that a parameter of the online calibration corrects.
-
-    The user is told if the correction exceeds ``threshold``. ``corrected`` computes the new setting from the configured
-    setting and the estimated parameter.
-    """
-
-    section: str
-    name: str
-    threshold: float
-    unit: str
-    corrected: Callable[[float, float], float]
-
-
 class WrongSetting(NamedTuple):
     """A setting that is far from its estimate. ``path`` holds its keys in a configuration file."""
 
@@ -60,14 +53,14 @@ class WrongSetting(NamedTuple):
     unit: str
 
 
-SETTINGS: Mapping[str, Setting] = {
-    "range_bias": Setting("ranging", "offset", LEAST_OFFSET_M, " m", sub),
-    "rssi_at_1m": Setting("radio", "rssi_at_1m_dbm", 18.0, " dBm", lambda _, learned: learned),
-    "speed_scale": Setting("devices", "linear_scale", 0.25, "", mul),
-    "turn_scale": Setting("devices", "angular_scale", 0.25, "", mul),
-    "bearing_offset": Setting("bearings", "offset", 0.4, " rad", sub),
+TOLERANCES: Mapping[Setting, float] = {
+    RANGE_OFFSET: LEAST_OFFSET_M,
+    RSSI_AT_1M: 18.0,
+    LINEAR_SCALE: 0.25,
+    ANGULAR_SCALE: 0.25,
+    BEARING_OFFSET: 0.4,
 }
-"""The setting that each calibration parameter corrects. The thresholds are 1.5σ to 5σ of the parameter's prior.
+"""The largest correction that is not reported, which is 1.5σ to 5σ of the parameter's prior. A scale's is relative.
 
 Online calibration corrects larger errors slowly or only in part.
 """
@@ -157,21 +150,22 @@ def find_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Config
     if biased := find_biased_radio({(row["robot"], row["peer"]): row["value"] for row in links}):
         radio, excess = biased
         rows = [row for row in rows if row["parameter"] != "range_bias" or radio not in (row["robot"], row["peer"])]
-        if abs(excess) > SETTINGS["range_bias"].threshold:
+        if abs(excess) > TOLERANCES[RANGE_OFFSET]:
             used = configuration.devices.get(radio, {}).get("range_offset", 0.0)
             found.append(WrongSetting(("devices", radio, "range_offset"), used, used - excess, " m"))
-    learned: dict[tuple[tuple[str, ...], Setting], list[tuple[float, float]]] = {}
+    judged = {setting.parameters[0]: setting for setting in TOLERANCES}
+    estimates: dict[tuple[Setting, str], list[float]] = {}
     for row in rows:
-        setting, robot = SETTINGS.get(row["parameter"]), row["robot"]
+        setting = judged.get(row["parameter"])
         if setting and _is_evidence(row, setting):
-            is_own = setting.section == "devices"
-            section = motion_settings(configuration, robot) if is_own else getattr(configuration, setting.section)
-            used, owner = getattr(section, setting.name), ("devices", robot) if is_own else (setting.section,)
-            learned.setdefault((owner, setting), []).append((used, setting.corrected(used, row["value"])))
-    for (keys, setting), values in learned.items():
-        used, suggested = map(median, zip(*values, strict=True))
-        if abs(suggested - used) > setting.threshold * (used if setting.corrected is mul else 1.0):
-            found.append(WrongSetting((*keys, setting.name), used, suggested, setting.unit))
+            robot = row["robot"] if setting.is_per_robot else ""
+            estimates.setdefault((setting, robot), []).append(row["value"])
+    for (setting, robot), values in estimates.items():
+        used = setting.value_in(configuration, robot)
+        suggested = setting.correct(used, median(values))
+        if abs(suggested - used) > TOLERANCES[setting] * (used if setting.correct is mul else 1.0):
+            owner = ("devices", robot) if setting.is_per_robot else (setting.section,)
+            found.append(WrongSetting((*owner, setting.name), used, suggested, setting.unit))
     return found
 
 
@@ -180,7 +174,7 @@ def _is_evidence(row: Mapping[str, Any], setting: Setting) -> bool:
 
     A wrong scale makes the odometry look noisy, so it may never become precise enough to count as ``released``.
     """
-    if row["released"] or setting.section != "devices":
+    if row["released"] or not setting.is_per_robot:
         return bool(row["released"])
     return bool(row["value"] > 0 and abs(log(row["value"])) > SIGNIFICANT_SIGMAS * row["sigma"] / row["value"])
 
