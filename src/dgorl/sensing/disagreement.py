@@ -20,6 +20,8 @@ class _Tuning:
     least_rad: float = 0.2
     least_s: float = 0.9
     """A smaller or shorter disagreement may be noise, or a delay between the two sensors."""
+    veer_rad_m: float = 0.15
+    """Wheels that misreport a curvature by less may only be unequal. Those of real indoor robots reach 0.12 rad/m."""
     sigma_per_rad: float = 1.5
     """The σ exceeds the difference, because a turn is compared only after it has happened, and may go on."""
 

@@ -12,7 +12,7 @@ from math import inf, sqrt
 from msgspec import Struct
 from msgspec.structs import replace as revise
 
-from dgorl.sensing.disagreement import WIDENED, Disagreement
+from dgorl.sensing.disagreement import DISAGREEMENT, WIDENED, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, PER_DEGREE, GyroCheck, Window
 
@@ -75,7 +75,6 @@ def _find_unexplained_turn(window: Window, check: GyroCheck) -> float:
     known_ratio = check.scale * check.ratio if check.is_witnessed else window.presumed_scale
     ratios = (*CHECK.wheel_ratios, *(known_ratio * each for each in CHECK.wheel_ratios))
     explained = [ratio * window.wheels for ratio in (ratios[2:] if known_ratio < 0.0 else ratios)]
-    allowance = CHECK.veer_rad_m * abs(window.chord) + sqrt(window.stated_variance)
-    if min(explained) - allowance <= gyro <= max(explained) + allowance:
-        return 0.0
-    return gyro - known_ratio * window.wheels
+    difference = gyro - known_ratio * window.wheels
+    allowance = DISAGREEMENT.veer_rad_m * abs(window.chord) + sqrt(window.stated_variance)
+    return 0.0 if min(explained) <= gyro <= max(explained) or abs(difference) <= allowance else difference

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from math import inf
 
 from dgorl.measurements import SMALLEST_SIGMA, Displacement, Movement
-from dgorl.sensing.disagreement import WIDENED, Disagreement
+from dgorl.sensing.disagreement import DISAGREEMENT, WIDENED, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.forms import Step
 from dgorl.sensing.gyro_check import CHECK
@@ -38,7 +38,7 @@ class _Window:
         if is_frozen or is_in_degrees or AGREEING_RATIOS[0] <= ratio <= AGREEING_RATIOS[1]:
             return 0.0
         difference = self.twist_turn - self.turn
-        return difference if abs(difference) > CHECK.veer_rad_m * abs(self.chord) else 0.0
+        return difference if abs(difference) > DISAGREEMENT.veer_rad_m * abs(self.chord) else 0.0
 
 
 class TwistDoubt:

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from dgorl import Displacement, Odometry, YawRate, se2
-from dgorl.estimator.sensors.gyro import GyroFusion
+from dgorl.estimator.sensors.gyro import GYRO, GyroFusion
 from dgorl.sensing.disagreement import Disagreement
 from dgorl.sensing.rest import motion_of
 from dgorl.sensing.steps import OdometryStream, Sample, Source
@@ -138,5 +138,30 @@ def test_a_heading_from_an_imu_does_not_creep_while_the_wheels_stand(creep):
         rate = noise.normal(creep, 0.002)
         fusion.add(YawRate("r1", k / 10, rate))
         heading += motion_of(fusion.fuse(Odometry("r1", k / 10, (k + 1) / 10, 0.0, rate)))[2]
-    assert abs(heading) < 0.02
+    assert abs(heading) < 0.02 + GYRO.creep_s * abs(creep)
     assert not fusion.state.faults("r1")
+
+
+@pytest.mark.parametrize("veer_rad_m", [0.12, -0.06])
+def test_unequal_wheels_do_not_widen_the_heading_of_a_gyro(veer_rad_m):
+    def veering(rate):
+        return 0.3 * veer_rad_m if rate == 0.001 else rate
+
+    drive = Drive((*TOUR, (60, 0.3, 0.001)), poses=veering, twists=veering)
+    drive.assert_is_right_and_certain()
+    assert not drive.faults
+
+
+@pytest.mark.parametrize("omega", [0.01, -0.025])
+def test_a_very_slow_turn_before_the_first_rest_is_not_learned_as_a_bias(omega):
+    drive = Drive(((1, 0.3, 0.0), (4, 0.0, omega), (60, 0.3, 0.0)))
+    drive.assert_is_right_and_certain()
+
+
+def test_a_turn_during_a_repeated_first_pose_is_not_learned_as_a_bias():
+    fusion, heading = GyroFusion(), 0.0
+    for k in range(50):
+        fusion.add(YawRate("r1", k / 10, 0.5))
+        twist = (0.3, 0.5) if k else (0.0, 0.0)
+        heading += motion_of(fusion.fuse(Odometry("r1", k / 10, (k + 1) / 10, *twist)))[2]
+    assert heading == pytest.approx(2.5)

@@ -46,8 +46,12 @@ class GyroModel:
     """A sample holds until the next one, but at most this long. A longer silence is a dropout."""
     stationary_speed: float = 1e-3
     """The bias is measured only below this speed in m/s, because a slow turn would pass for a bias."""
-    creep_rate: float = 0.03
-    """Odometry that takes its heading from an IMU creeps by less than this many rad/s while its wheels stand."""
+    creep_rate: float = 0.012
+    creep_s: float = 3.0
+    """A robot stands if its odometry has reported no travel for this long, and a mean turn below that many rad/s.
+
+    The heading of a real TurtleBot 3, which comes from its IMU, creeps by 0.0026 rad/s.
+    """
     least_turning: float = 0.5
     """In a gyro dropout, wheel turns are rescaled to match the gyro once it has measured this much turning, in rad."""
     stationary_sigmas: float = 4.0
@@ -157,6 +161,9 @@ class GyroState(Struct, frozen=True):
     undisturbed: Undisturbed | None = None
     coasted_until: float = -inf
     """When the gyro last turned for a moment while the wheels stood."""
+    still_s: float = 0.0
+    still_turn: float = 0.0
+    """For how long the odometry has reported no travel and only slow turns, and their sum in radians."""
     doubt: GyroDoubt = GyroDoubt()
     hidden: Disagreement = Disagreement()
     """The disagreement between the earlier bias, by which the robot turns, and the new one, by which it stands."""
@@ -166,6 +173,11 @@ class GyroState(Struct, frozen=True):
         """The end of the last odometry that was compared with the gyro, in seconds, or infinity."""
         last = self.window or (self.check.windows[-1] if self.check.windows else None)
         return inf if last is None else last.end
+
+    @property
+    def is_creeping(self) -> bool:
+        """Whether the robot stands although the heading of its odometry changes."""
+        return self.still_s >= GYRO.creep_s and 0.0 < abs(self.still_turn) < GYRO.creep_rate * self.still_s
 
     def after_kidnapping(self) -> GyroState:
         """Return the state without what was learned while the robot may have been carried."""
@@ -283,6 +295,7 @@ def fuse_odometry(
         if not state.run.is_stuck:
             state = _revoke_false_bias(odometry, state.scale * raw, state)
             state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
+            state, rate = _drop_creep(odometry, rate, state)
             state, rate = _catch_up(end - start, rate, state)
     if not state.check.scale or abs(rate or 0.0) > GYRO.impossible_rate * context.motion.maximum_turn_rate:
         fused = odometry
@@ -318,11 +331,18 @@ def _watch_for_repeats(
     return revise(state, run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
 
 
-def _wheels_stand(odometry: Movement) -> bool:
-    """Return whether odometry reports no travel, and no turn other than the creep of a heading from an IMU."""
+def _drop_creep(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
+    """Return a rate of zero while a heading from an IMU only creeps. Otherwise return the ``rate`` in rad/s.
+
+    No bias is measured meanwhile, because a real turn that is as slow would spoil all later ones.
+    """
     duration = odometry.end - odometry.start
     has_travel = abs(_chord(odometry)) >= GYRO.stationary_speed * duration
-    return not has_travel and abs(_turn(odometry)) < GYRO.creep_rate * duration
+    noise = GYRO.stationary_sigmas * GYRO.noise_density / sqrt(duration)
+    if has_travel or max(abs(rate), abs(_turn(odometry)) / duration) > GYRO.creep_rate + 2 * noise:
+        return revise(state, still_s=0.0, still_turn=0.0) if state.still_s else state, rate
+    state = revise(state, still_s=state.still_s + duration, still_turn=state.still_turn + _turn(odometry))
+    return state, 0.0 if state.is_creeping else rate
 
 
 def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool:
@@ -333,12 +353,16 @@ def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool
 def _revoke_false_bias(odometry: Movement, raw: float, state: GyroState) -> GyroState:
     """Return to the earlier bias if a rotation has passed for a new one, and has now ended. ``raw`` is in rad/s."""
     before = state.undisturbed
-    if before is None or not before.hidden_s or not _wheels_stand(odometry):
+    if before is None or not before.hidden_s:
         return state
+    revoked = revise(state.restored(), unreported_turn=state.unreported_turn + before.hidden_turn)
+    if not is_parked(odometry, GYRO.stationary_speed):
+        # The first steps of a moving robot may repeat a pose, which is no standstill.
+        return revoked if odometry.start - state.first < DISAGREEMENT.least_s else state
     duration = odometry.end - odometry.start
     is_nearer = abs(raw - before.bias) < abs(raw - state.bias)
     if is_nearer and _fits_standstill(raw - before.bias, before.variance, duration):
-        return revise(state.restored(), unreported_turn=state.unreported_turn + before.hidden_turn)
+        return revoked
     if before.hidden_s > GYRO.longest_rotation_s:
         return revise(state, undisturbed=None)
     hidden_turn = before.hidden_turn + (state.bias - before.bias) * duration
@@ -351,7 +375,8 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
     before = state.undisturbed
     variance = state.variance + GYRO.noise_density**2 / duration
     is_at_rest = _fits_standstill(rate, state.variance, duration)
-    if not _wheels_stand(odometry) or (not is_at_rest and _allows_turn(odometry, rate * duration)):
+    may_turn = not is_at_rest and (rate * duration) ** 2 <= _heading_variance(odometry)
+    if may_turn or not is_parked(odometry, GYRO.stationary_speed):
         if before is not None:
             before = revise(before, driven_s=before.driven_s + duration, hidden_turn=0.0)
             state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
@@ -374,11 +399,6 @@ def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[Gy
         return revise(state, undisturbed=before), 0.0
     rotation = state.rotation.extended(rate, duration, GYRO.stationary_sigmas * sqrt(variance))
     return revise(state, undisturbed=before, rotation=rotation), rate
-
-
-def _allows_turn(odometry: Movement, turn: float) -> bool:
-    """Return whether odometry without travel creeps, or states a σ that covers a turn in radians."""
-    return not is_parked(odometry, GYRO.stationary_speed) or turn**2 <= _heading_variance(odometry)
 
 
 def _is_new_bias(rate: float, state: GyroState) -> bool:
@@ -422,8 +442,7 @@ def _compare(
     """Pass one step to the comparison with the wheels, and apply a new scale of the gyro from the next step on."""
     check = state.check
     presumed = context.motion.angular_scale * _turn(odometry)
-    is_creep = rate == 0.0 and _wheels_stand(odometry)
-    wheels = 0.0 if is_creep else presumed / context.presumed_scale
+    wheels = 0.0 if state.is_creeping else presumed / context.presumed_scale
     gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
     used = presumed if fused is odometry else _turn(fused)
     motion = _chord(odometry), wheels, gyro, used, context.presumed_scale
