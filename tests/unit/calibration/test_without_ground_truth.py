@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 import yaml
 
-from dgorl.calibration.learned import _odometry_settings, fit_estimated
+from dgorl.calibration.learned import _team_settings, fit_estimated
 from dgorl.calibration.settings import settings, yaml_lines
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import ConfigurationError, LogError
@@ -128,5 +128,5 @@ def test_wheels_that_report_far_too_much_turning_are_skid_steering() -> None:
 
 def test_the_scale_of_one_robot_is_not_written_for_the_team() -> None:
     calibration = TeamCalibration(5.0, (LearnedParameter("turn_scale", ("r1",), 0.6, 1e-3, True),), (), np.eye(1) / 1e6)
-    assert "angular_scale" in _odometry_settings(calibration, Configuration(), ["r1"])
-    assert not _odometry_settings(calibration, Configuration(), ["r1", "r2"])
+    assert "angular_scale" in _team_settings(calibration, "motion", Configuration(), ["r1"])
+    assert not _team_settings(calibration, "motion", Configuration(), ["r1", "r2"])
