@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from dgorl.cli.commands.doctor import FIT, _verdict
-from dgorl.diagnostics.findings import warning
+from dgorl.findings import warning
 from dgorl.logs.writer import write_folder
 from dgorl.sensing.faults import FIX, SITE_MAP
 from tests.support.commandline import ENVIRONMENT, Dgorl, command, on_terminal

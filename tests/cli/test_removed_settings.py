@@ -10,7 +10,7 @@ import pytest
 
 import dgorl
 from dgorl.cli.main import main
-from dgorl.diagnostics.findings import Finding, Level
+from dgorl.findings import Finding, Level
 from dgorl.logs.writer import write_folder
 from tests.support.wired_team import wired_team
 

@@ -8,11 +8,10 @@ from typing import Any
 from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.links import describe_left_out, describe_outlier_links
 from dgorl.evaluation.obstacles import describe_excess
-from dgorl.evaluation.overturned import describe_overturned
-from dgorl.evaluation.sensors import CALIBRATE, describe_late_ranges, describe_odometry, describe_unexpected_noise
-from dgorl.evaluation.stalls import describe_stalls
-from dgorl.evaluation.suspicions import describe_suspicions
+from dgorl.evaluation.sensors import CALIBRATE, describe_odometry, describe_unexpected_noise
+from dgorl.evaluation.summary_findings import find_incidents, read_findings
 from dgorl.evaluation.world_scores import has_measured_world
+from dgorl.findings import Finding
 from dgorl.io.yaml_files import yaml_line
 
 POORLY_LOCATED = 0.6
@@ -46,7 +45,7 @@ def list_observations(summary: Mapping[str, Any]) -> Iterator[str]:
     if not _has_wrong_scale(summary):
         yield from describe_odometry(summary.get("odometry", {}))
         if has_gone_well(summary):
-            yield from (as_sentences(f"{what}, and the estimator has adapted") for what, _ in _find_noise(summary))
+            yield from (as_sentences(f"{each.what}, and the estimator has adapted") for each in _find_noise(summary))
     yield from (f"{line}." for line in describe_outlier_links(summary.get("links", ())))
 
 
@@ -56,7 +55,7 @@ def list_advice(summary: Mapping[str, Any]) -> Iterator[str]:
         return
     configuration = summary.get("configuration", {})
     if not has_gone_well(summary) and not _has_wrong_scale(summary):
-        yield from (as_sentences(what, advice) for what, advice in _find_noise(summary))
+        yield from (as_sentences(each.what, each.advice) for each in _find_noise(summary))
         if (blocked := BlockedRanges.from_summary(summary)).is_notable:
             advice = blocked.advise(has_map=bool(configuration.get("site_map")))
             yield as_sentences("obstacles seem to block ranges", advice)
@@ -64,15 +63,13 @@ def list_advice(summary: Mapping[str, Any]) -> Iterator[str]:
         yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."
     for section, values in summary.get("suggested_settings", {}).items():
         yield f"To use the estimate directly, put `{yaml_line({section: values})}` in a file for --config."
-    outages = [(each["what"], each["advice"]) for each in summary.get("faults", ()) if "until" in each]
-    for what, advice in (
-        *outages,
-        *describe_late_ranges(summary.get("calibration", ())),
-        *describe_overturned(summary.get("overturned", {})),
-        *describe_suspicions(summary.get("faulty", {}), configuration.get("beacons", ())),
-        *describe_stalls(summary.get("stalls", {})),
-    ):
-        yield f"Warning: {what}. {as_sentences(advice)}"
+    outages = [each for each in read_findings(summary, "faults") if "until" in each.data]
+    yield from map(as_warning, (*outages, *find_incidents(summary)))
+
+
+def as_warning(finding: Finding) -> str:
+    """Return the sentences with which a command warns of a finding."""
+    return as_sentences(f"warning: {finding.what}", finding.advice)
 
 
 def as_sentences(*clauses: str) -> str:
@@ -80,7 +77,7 @@ def as_sentences(*clauses: str) -> str:
     return " ".join(f"{clause[0].upper()}{clause[1:]}{'' if clause.endswith('?') else '.'}" for clause in clauses)
 
 
-def _find_noise(summary: Mapping[str, Any]) -> list[tuple[str, str]]:
+def _find_noise(summary: Mapping[str, Any]) -> list[Finding]:
     is_obstructed = BlockedRanges.from_summary(summary).is_notable
     return describe_unexpected_noise(summary.get("calibration", ()), is_obstructed=is_obstructed)
 

@@ -14,14 +14,13 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from dgorl.calibration.clear_ranges import find_clear_links, list_world_paths
-from dgorl.cli.advice import POORLY_LOCATED, as_sentences
+from dgorl.cli.advice import POORLY_LOCATED, as_warning
 from dgorl.cli.floor import assess_if_possible, draw_floor
 from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.comparison.baselines.estimators import OURS
 from dgorl.configuration import Configuration, merge, site_map_of
 from dgorl.diagnostics.anchors import check_anchors
-from dgorl.diagnostics.findings import Level, finding_of
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.log import check_log_quickly
 from dgorl.diagnostics.maps import check_maps
@@ -51,9 +50,11 @@ from dgorl.evaluation.result_folder import (
 )
 from dgorl.evaluation.sensors import describe_late_ranges, describe_wrong_settings, list_judged_rows
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
+from dgorl.evaluation.summary_findings import read_findings
 from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.evaluation.tag_links import with_tag_readings
 from dgorl.evaluation.world_poses import describe_missing_world
+from dgorl.findings import Level
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
 from dgorl.io.text import json_line
@@ -126,8 +127,8 @@ def run_session(session: Session, *, as_json: bool) -> None:
     console = errors if as_json else terminal()
     summary, figures = _write_results(session, errors)
     print_summary(summary, console, account_of(session.log).lines())
-    for entry in summary.get("no_world_pose", ()):
-        print_line(console, as_sentences(f"warning: {entry['what']}", entry["advice"]))
+    for finding in read_findings(summary, "no_world_pose"):
+        print_line(console, as_warning(finding))
     print_setup_warnings(session.log, session.configuration(), session.initial, console)
     _print_diagnosis(summary, session, console)
     print_line(console, f"Results: {session.out}")
@@ -142,8 +143,8 @@ def run_session(session: Session, *, as_json: bool) -> None:
 
 def _print_diagnosis(summary: Mapping[str, Any], session: Session, console: Console) -> None:
     """After a poor result, print the mistakes that were found and the command that searches for others."""
-    for finding in summary.get("diagnosis", ()):
-        print_line(console, as_sentences(f"warning: {finding['what']}", finding["advice"]))
+    for finding in read_findings(summary, "diagnosis"):
+        print_line(console, as_warning(finding))
     if "diagnosis" in summary:
         paths = map(str, session.paths or (session.log.path,))
         command = shlex.join(["dgorl", "doctor", *paths, *session.reading_options, "--write", "repairs.yaml"])
@@ -178,7 +179,7 @@ def _diagnose(log: Log, configuration: Configuration, links: ClearLinks | None) 
     with Failures().guard(()):  # The checks use the estimator, whose internal errors must not cost the results.
         report = check_log_quickly(log, configuration, links)
     return [
-        {"what": each.what, "advice": each.advice, "is_explained": each in report.mistakes, "settings": {}}
+        {**each.as_entry(), "is_explained": each in report.mistakes, "settings": {}}
         for each in (*report.mistakes, *report.remarks)
     ]
 
@@ -202,13 +203,13 @@ def describe_input(log: Log, configuration: Configuration, initial: str) -> dict
         "skipped": dict(log.skipped),
         "used": dict(account_of(log).used),
         "unread": dict(log.unread),
-        "faults": [{**vars(fault), "what": fault.what} for fault in log.faults],
+        "faults": [fault.as_finding().as_entry() for fault in log.faults],
     }
 
 
 def print_setup_warnings(log: Log, configuration: Configuration, initial: str, console: Console) -> None:
     """Warn of sensor faults, unknown names, implausible values, wrong anchors and contradicted initial poses."""
-    findings = [*map(finding_of, log.faults), *check_setting_names(log, configuration)]
+    findings = [*(fault.as_finding() for fault in log.faults), *check_setting_names(log, configuration)]
     log, configuration = apply_corrections(log, configuration)
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
     findings += check_tag_settings(log, configuration)
@@ -219,7 +220,7 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     if initial == "known":
         findings += check_initial_poses(log, configuration)
     for finding in findings:
-        print_line(console, as_sentences(f"warning: {finding.what}", finding.advice))
+        print_line(console, as_warning(finding))
 
 
 def draw_figures(records: Records, configuration: Configuration, folder: Path, errors: Console) -> list[Path]:

@@ -18,7 +18,6 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
 from dgorl.configuration import Configuration, merge, site_map_of
-from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.multilateration import Fit, Mask, Rounds, collect_rounds
 from dgorl.diagnostics.repairs.streams import Link, height_gap, split_into_links
 from dgorl.diagnostics.tag_ranges import check_tag_ranges
@@ -26,6 +25,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.heights import Heights, heights_of
+from dgorl.findings import Finding, Level, note, ok, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import brief
 from dgorl.io.yaml_files import yaml_line

@@ -15,10 +15,10 @@ from math import dist
 import numpy as np
 
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import Finding, ok, problem, warning
 from dgorl.estimate import Status
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.clear_links import ClearLinks
+from dgorl.findings import Finding, ok, problem, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Range, known_at
 from dgorl.replay import replay

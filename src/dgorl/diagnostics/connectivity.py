@@ -8,10 +8,10 @@ from itertools import chain, pairwise
 from statistics import median
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, note, ok, problem
 from dgorl.estimator.formation.connectivity import component_labels
 from dgorl.estimator.store.selection import second
 from dgorl.estimator.store.tuning import STORE
+from dgorl.findings import Finding, note, ok, problem
 from dgorl.io.text import counted
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Movement, RelativePose, Scalar

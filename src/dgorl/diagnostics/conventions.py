@@ -15,7 +15,7 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from dgorl.diagnostics.findings import Finding, problem
+from dgorl.findings import Finding, problem
 from dgorl.measurements import Bearing
 from dgorl.se2 import Array, wrap
 from dgorl.sensing.trajectory import Trajectory

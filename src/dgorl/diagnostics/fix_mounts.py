@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from math import degrees, hypot, sqrt
 
-from dgorl.diagnostics.findings import Finding, warning
 from dgorl.estimator.tracking.fix_tests import Source
+from dgorl.findings import Finding, warning
 from dgorl.sensing.faults import FIX
 
 _LEAST_M = 0.15

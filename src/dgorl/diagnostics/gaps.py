@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from dgorl.configuration import Motion
-from dgorl.diagnostics.findings import Finding, note, warning
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.findings import Finding, note, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.measurements import Movement

@@ -19,9 +19,9 @@ import numpy as np
 
 from dgorl.calibration.statistics import FEWEST, jackknife
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, note, warning
 from dgorl.diagnostics.repairs.streams import Link, interpolate_ranges, split_into_links
 from dgorl.estimator.store.heights import Heights, heights_of
+from dgorl.findings import Finding, note, warning
 from dgorl.logs.log import Log
 from dgorl.logs.stamps import active_spans
 from dgorl.measurements import Range, Rssi

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.findings import Finding, note, problem, warning
 from dgorl.diagnostics.fix_mounts import check_mounts
 from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import DgorlError
@@ -15,14 +14,15 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
 from dgorl.evaluation.clear_links import ClearLinks
-from dgorl.evaluation.outages import describe_outages, outages_in
+from dgorl.evaluation.outages import judge_outages, outages_in
 from dgorl.evaluation.overturned import find_overturned
 from dgorl.evaluation.records import graphs_of
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
+from dgorl.findings import Finding, note, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
 from dgorl.replay import Tick, replay
-from dgorl.sensing.faults import STOPPED, SensorFault
+from dgorl.sensing.faults import SensorFault
 
 
 def check_incidents(
@@ -70,13 +70,11 @@ def check_incidents(
     if (ranges := sum(blocked.values(), BlockedRanges())).is_notable:
         advice = ranges.advise(has_map=configuration.site_map is not None)
         yield (warning if ranges.is_harmful else note)(FIT, ranges.describe_share(), advice)
-    for each in describe_outages(outages):
-        report = problem if each["action"] == STOPPED else warning
-        yield report(each["sensor"], each["what"], each["advice"])
+    yield from judge_outages(outages)
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
     stalls = list_stalls(spans, find_overturned(events), links)
-    yield from (warning("wheels", what, advice) for what, advice in describe_stalls(stalls))
+    yield from describe_stalls(stalls)
 
 
 def _count_recent_ranges(tick: Tick) -> BlockedRanges:

@@ -10,9 +10,9 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, problem, warning
 from dgorl.diagnostics.repairs.streams import Streams
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.findings import Finding, problem, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.se2 import Array

@@ -10,8 +10,8 @@ from importlib.util import find_spec
 import numpy as np
 
 import dgorl
-from dgorl.diagnostics.findings import Finding, note, ok, problem
 from dgorl.errors import pip_install
+from dgorl.findings import Finding, note, ok, problem
 
 AREA = "install"
 REQUIRED = ("numpy", "PyYAML", "msgspec", "eclipse-zenoh", "cryptography", "tyro", "rich")

@@ -12,10 +12,10 @@ from itertools import pairwise, takewhile
 from pathlib import Path
 
 from dgorl.diagnostics.anchors import check_anchors
-from dgorl.diagnostics.findings import Finding, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.errors import LogError
+from dgorl.findings import Finding, note, ok, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.corrections import apply_corrections
@@ -68,7 +68,7 @@ def check_journal(
     if runs and (since, until) != (None, None):
         span = find_span(journal_as_log(path, found), since, until)
         runs = [story for story in runs if span and any(tick.now in span for tick in story.ticks)]
-    yield from (finding_of(fault) for fault in found.faults if span is None or fault.since <= span.end)
+    yield from (fault.as_finding() for fault in found.faults if span is None or fault.since <= span.end)
     if runs:
         # Earlier settings may have had a mistake that the user has corrected since.
         latest = list(takewhile(lambda story: story.run.settings == runs[-1].run.settings, reversed(runs)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import inf
 
-from dgorl.diagnostics.findings import Finding, note
+from dgorl.findings import Finding, note
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.log import Log

@@ -14,7 +14,6 @@ from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.diagnostics.connectivity import check_connectivity
 from dgorl.diagnostics.conventions import Axis, check_bearings, check_truth
-from dgorl.diagnostics.findings import Finding, Level, finding_of, note, ok, problem, warning
 from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.incidents import check_incidents
@@ -30,6 +29,7 @@ from dgorl.diagnostics.timing import check_clocks
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.evaluation.clear_links import ClearLinks
+from dgorl.findings import Finding, Level, note, ok, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.account import KIDNAPPED, account_of
@@ -141,7 +141,7 @@ def _account(log: Log) -> Iterator[Finding]:
         yield (note if reason.startswith(KIDNAPPED) else warning)("input", f"{count} left out: {reason}")
     for name, reason in account.unread.items():
         yield warning("input", f"{name} is not read: {reason}")
-    yield from map(finding_of, log.faults)
+    yield from (fault.as_finding() for fault in log.faults)
 
 
 def _missing_odometry(robot: str, log: Log, with_odometry: Sequence[str]) -> Finding:

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, warning
+from dgorl.findings import Finding, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
 from dgorl.se2 import Array

@@ -8,9 +8,9 @@ from math import pi, radians
 import numpy as np
 
 from dgorl.configuration import Configuration, Ranging
-from dgorl.diagnostics.findings import Finding, problem, warning
 from dgorl.diagnostics.repairs.streams import Link, measure_steps, split_into_links
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.findings import Finding, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.logs.log import Log
 from dgorl.measurements import Bearing, Displacement, Movement, Range, Rssi

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from dgorl.configuration import ANTENNA_MARK, Configuration
-from dgorl.diagnostics.findings import Finding, warning
+from dgorl.findings import Finding, warning
 from dgorl.io.text import brief, quoted
 from dgorl.logs.log import Log
 from dgorl.logs.names import similar_name

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from math import hypot, sqrt
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, warning
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.findings import Finding, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import counted
 from dgorl.logs.log import Log

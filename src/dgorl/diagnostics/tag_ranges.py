@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, warning
 from dgorl.diagnostics.repairs.clues import coarse_stamps, excess_noise
 from dgorl.diagnostics.repairs.streams import Link
+from dgorl.findings import Finding, warning
 from dgorl.io.text import brief
 
 AREA = "log"

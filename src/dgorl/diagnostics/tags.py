@@ -9,7 +9,7 @@ from dataclasses import replace
 from dgorl.calibration.antennas import fit_antenna_offsets
 from dgorl.calibration.settings import settings
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.findings import Finding, problem, warning
+from dgorl.findings import Finding, problem, warning
 from dgorl.io.text import brief, nearest
 from dgorl.logs.log import Log
 from dgorl.measurements import Height, Range, RelativePose, Scalar

@@ -10,9 +10,9 @@ from statistics import median
 
 from dgorl.configuration import supplied_settings
 from dgorl.diagnostics.beacons import coincident_beacons
-from dgorl.diagnostics.findings import Finding, note, ok, problem, warning
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.output.reasons import explain_stop
+from dgorl.findings import Finding, note, ok, problem, warning
 from dgorl.live.clocks.maps import ENTRY_SIGMA
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from statistics import median
 
-from dgorl.diagnostics.findings import Finding, Level, note, problem, warning
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.findings import Finding, Level, note, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.measurements import Measurement, Movement, Scalar, known_at
 from dgorl.sensing.kinds import robots_of

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.integrity.life_cycle.robots import TRACKED, Evidence, State
+from dgorl.findings import Code, Finding, warning
 from dgorl.io.dates import date_suffix
 
 Overturned = Mapping[str, Sequence[Sequence[float]]]
@@ -35,8 +36,8 @@ def is_overturned(overturned: Overturned, robot: str, stamp: float) -> bool:
     return any(start <= stamp <= end for start, end in overturned.get(robot, ()))
 
 
-def describe_overturned(overturned: Overturned) -> list[tuple[str, str]]:
-    """Return an observation and advice for each of the first overturned merges."""
+def describe_overturned(overturned: Overturned) -> list[Finding]:
+    """Return a warning for each of the first overturned merges."""
     robots: dict[tuple[float, float], list[str]] = {}
     for robot, spans in overturned.items():
         for start, end in spans:
@@ -44,5 +45,5 @@ def describe_overturned(overturned: Overturned) -> list[tuple[str, str]]:
     found = []
     for (start, end), names in sorted(robots.items())[:MOST_NAMED]:
         times = f"at t = {start:.1f} s was overturned at t = {end:.1f} s{date_suffix(start, end)}"
-        found.append((f"the merge of {', '.join(names)} {times}", ADVICE))
+        found.append(warning("run", f"the merge of {', '.join(names)} {times}", ADVICE, Code.MERGE_OVERTURNED))
     return found

@@ -20,6 +20,7 @@ from dgorl.evaluation.calibrated_settings import (
 )
 from dgorl.evaluation.clear_links import LEAST_OFFSET_M, with_clear_biases
 from dgorl.evaluation.records import Records
+from dgorl.findings import Code, Finding, warning
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.sensing.range_offsets import find_biased_radio
 
@@ -91,10 +92,8 @@ def plural_name(kind: str) -> str:
     return PLURALS.get(kind) or BY_NAME[kind].plural
 
 
-def describe_unexpected_noise(
-    rows: Iterable[Mapping[str, Any]], *, is_obstructed: bool = False
-) -> list[tuple[str, str]]:
-    """Return an observation and advice for each sensor whose noise is much higher than the settings assume.
+def describe_unexpected_noise(rows: Iterable[Mapping[str, Any]], *, is_obstructed: bool = False) -> list[Finding]:
+    """Return a warning for each sensor whose noise is much higher than the settings assume.
 
     ``rows`` come from :func:`as_rows`. A site ``is_obstructed`` if a notable share of its ranges is blocked. Each kind
     of sensor is judged by its median ratio of estimated to configured noise.
@@ -109,14 +108,16 @@ def describe_unexpected_noise(
     }
     disturbed = ("range", "position") if is_obstructed else ()
     return [
-        (f"the noise of {plural_name(kind)} is higher than assumed ({factor:.1f} times)", _advise_on_high_noise(kind))
+        _warn_of_noise(kind, factor)
         for kind, factor in found.items()
         if kind in significant and factor > (OBSTRUCTED_NOISE_FACTOR if kind in disturbed else NORMAL_NOISE_FACTOR)
     ]
 
 
-def _advise_on_high_noise(kind: str) -> str:
-    return HIGH_RADIO_NOISE_ADVICE if kind in ("range", "rssi") else HIGH_NOISE_ADVICE
+def _warn_of_noise(kind: str, factor: float) -> Finding:
+    what = f"the noise of {plural_name(kind)} is higher than assumed ({factor:.1f} times)"
+    advice = HIGH_RADIO_NOISE_ADVICE if kind in ("range", "rssi") else HIGH_NOISE_ADVICE
+    return warning("sensors", what, advice, Code.NOISE_HIGH)
 
 
 def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[str]:
@@ -179,8 +180,8 @@ def _is_evidence(row: Mapping[str, Any], setting: Setting) -> bool:
     return bool(row["value"] > 0 and abs(log(row["value"])) > SIGNIFICANT_SIGMAS * row["sigma"] / row["value"])
 
 
-def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:
-    """Return an observation and advice if the ranges clearly lag the odometry. ``rows`` come from :func:`as_rows`.
+def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[Finding]:
+    """Return a warning if the ranges clearly lag the odometry. ``rows`` come from :func:`as_rows`.
 
     Late ranges and early odometry have nearly the same effect, so only the sum of the two delays is known well.
     """
@@ -193,7 +194,7 @@ def describe_late_ranges(rows: Iterable[Mapping[str, Any]]) -> list[tuple[str, s
     if "range_delay" not in values or delay - sigma <= MAX_UNREPORTED_DELAY_S:
         return []
     advice = "if the radio's library smooths them, turn its filter off; if the odometry is a command, set motion.lag"
-    return [(f"the ranges lag the odometry by {delay:.1f} s or more", advice)]
+    return [warning("sensors", f"the ranges lag the odometry by {delay:.1f} s or more", advice, Code.RANGES_LATE)]
 
 
 def find_usual_odometry(calibrations: Sequence[TeamCalibration]) -> dict[str, str]:

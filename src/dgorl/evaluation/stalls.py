@@ -9,6 +9,7 @@ import numpy as np
 from dgorl.evaluation.clear_links import ClearLinks
 from dgorl.evaluation.overturned import Overturned, is_overturned
 from dgorl.evaluation.records import PairRecord
+from dgorl.findings import Code, Finding, warning
 from dgorl.io.dates import date_suffix
 
 Spans = Sequence[Sequence[float]]
@@ -58,13 +59,14 @@ def list_stalls(
     return {robot: own for robot, own in listed.items() if own}
 
 
-def describe_stalls(stalls: Mapping[str, Spans]) -> list[tuple[str, str]]:
-    """Return an observation and advice for each robot that has stalled."""
+def describe_stalls(stalls: Mapping[str, Spans]) -> list[Finding]:
+    """Return a warning for each robot that has stalled."""
     found = []
     for robot, spans in stalls.items():
         times = ", ".join(
             f"from t = {start:.1f} to {end:.1f} s{date_suffix(start, end)}" for start, end in spans[:MOST_NAMED]
         )
         more = f", and {len(spans) - MOST_NAMED} more times" * (len(spans) > MOST_NAMED)
-        found.append((f"{robot} was stalled {times}{more}: it stood while its wheels reported motion", ADVICE))
+        what = f"{robot} was stalled {times}{more}: it stood while its wheels reported motion"
+        found.append(warning("wheels", what, ADVICE, Code.STALLED))
     return found

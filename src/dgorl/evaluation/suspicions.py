@@ -9,6 +9,7 @@ from math import inf
 from dgorl.estimate import ReasonCode, Status
 from dgorl.evaluation.overturned import Overturned, is_overturned
 from dgorl.evaluation.records import PairRecord
+from dgorl.findings import Code, Finding, warning
 from dgorl.io.dates import date_suffix
 
 FAULT_CODES = (ReasonCode.SUSPECTED, ReasonCode.INCONSISTENT)
@@ -45,14 +46,15 @@ def _is_cleared(record: PairRecord, start: int, stop: int) -> bool:
     return not has_jumped and record.status[stop] not in (Status.ISOLATED, Status.AMBIGUOUS)
 
 
-def describe_suspicions(first: Mapping[str, float], beacons: Collection[str] = ()) -> list[tuple[str, str]]:
-    """Return observations and advice for the result of :func:`find_suspicions`. Beacons have no odometry to blame."""
+def describe_suspicions(first: Mapping[str, float], beacons: Collection[str] = ()) -> list[Finding]:
+    """Return warnings for the result of :func:`find_suspicions`. Beacons have no odometry to blame."""
     found = []
-    for is_beacon, what, advice in ((False, "odometry", ADVICE), (True, "fixed position", BEACON_ADVICE)):
+    for is_beacon, subject, advice in ((False, "odometry", ADVICE), (True, "fixed position", BEACON_ADVICE)):
         if own := [
             f"{name} (first at t = {t:.1f} s{date_suffix(t)})"
             for name, t in first.items()
             if (name in beacons) == is_beacon
         ]:
-            found.append((f"the measurements contradicted the {what} of {', '.join(own)}", advice))
+            what = f"the measurements contradicted the {subject} of {', '.join(own)}"
+            found.append(warning("run", what, advice, Code.MOTION_CONTRADICTED))
     return found

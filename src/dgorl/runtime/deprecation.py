@@ -13,6 +13,7 @@ from types import ModuleType
 from typing import Any, cast
 
 MOVED: Mapping[str, str | Mapping[str, str]] = {
+    "dgorl.diagnostics.findings": "dgorl.findings",
     "dgorl.ellipse": "dgorl.geometry.ellipse",
     # The estimator's modules are private, but the events of a pickled Tick name those with enums.
     "dgorl.estimator.admission": {},

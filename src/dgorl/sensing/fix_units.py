@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from math import hypot, inf
 
+from dgorl.findings import Code
 from dgorl.measurements import Fix, Measurement, Movement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.rest import motion_of
@@ -72,4 +73,5 @@ def find_fixes_in_degrees(measurements: Iterable[Measurement]) -> dict[str, Sens
 def _fixes_in_degrees(first: Fix) -> SensorFault:
     symptom = "hardly changes while the robot drives, so x and y appear to be degrees instead of meters"
     advice = "give them as `latitude` and `longitude`, and set `origin` in team.yaml"
-    return SensorFault(first.robot, "position of the fixes", first.stamp, symptom, "these fixes are left out", advice)
+    action = "these fixes are left out"
+    return SensorFault(first.robot, "position of the fixes", first.stamp, symptom, action, advice, Code.FIX_IN_DEGREES)

@@ -47,9 +47,12 @@ def invalid_fix(position: Sequence[float | None], spreads: Sequence[float | None
         return NO_SOLUTION if is_gnss else NOT_A_NUMBER
     if is_gnss and not any(position):  # Receivers report 0° N, 0° E until they have a solution.
         return NO_SOLUTION
-    if any(value == 0 or not isfinite(value) for value in spreads if value is not None):
-        return NO_UNCERTAINTY
-    return None
+    return None if are_valid_spreads(spreads) else NO_UNCERTAINTY
+
+
+def are_valid_spreads(spreads: Sequence[float | None]) -> bool:
+    """Return whether the standard deviations and variances that a fix states are finite and not zero."""
+    return all(value != 0 and isfinite(value) for value in spreads if value is not None)
 
 
 def round_variances(variances: Sequence[float]) -> list[float]:

@@ -14,6 +14,7 @@ from math import inf
 from typing import NamedTuple
 
 from dgorl import se2
+from dgorl.findings import Code
 from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.faults import SensorFault
 
@@ -73,7 +74,7 @@ class Defect(Enum):
     def fault(self, robot: str, since: float, used: Form) -> SensorFault:
         """Return the fault of a robot whose odometry has had this defect from ``since`` seconds on."""
         symptom, advice, _ = self.value
-        return SensorFault(robot, "odometry", since, symptom, f"its {used} are used", advice)
+        return SensorFault(robot, "odometry", since, symptom, f"its {used} are used", advice, Code.ODOMETRY_FORM)
 
 
 class Step(NamedTuple):

@@ -25,6 +25,7 @@ from msgspec.structs import replace as revise
 from numpy.typing import NDArray
 
 from dgorl.configuration import Motion
+from dgorl.findings import Code
 from dgorl.sensing.disagreement import WIDENED
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.trajectory import Trajectory
@@ -284,29 +285,34 @@ class GyroCheck(NamedTuple):
             follows = abs(ratio) >= CHECK.wheel_ratios[0]
             symptom = f"turns {ratio:.2g} times as far as the odometry" if follows else "does not follow the odometry"
             advice = "check the IMU's unit and full scale, and that the yaw rate is taken about the vertical axis"
-            return SensorFault(robot, "gyro", since, symptom, "it is not used", advice)
+            return SensorFault(robot, "gyro", since, symptom, "it is not used", advice, Code.GYRO_UNUSABLE)
         if scale != 1.0:
             causes = ["is upside down"] if scale < 0 else []
             if abs(scale) != 1.0:
                 is_degrees = abs(scale) == PER_DEGREE
                 causes.append("reports deg/s" if is_degrees else f"reports {1 / abs(scale):.3g} times the turn rate")
             advice = f"supply rad/s, positive counterclockwise, or set `scale: {scale:.6g}` for the IMU in a bag's map"
-            return SensorFault(robot, "gyro", since, " and ".join(causes), f"it is multiplied by {scale:.3g}", advice)
+            action = f"it is multiplied by {scale:.3g}"
+            code = Code.GYRO_INVERTED if scale < 0 else Code.GYRO_SCALED
+            return SensorFault(robot, "gyro", since, " and ".join(causes), action, advice, code)
         if ratio > CHECK.wheel_ratios[1]:
             symptom = f"turns only {1 / ratio:.2g} times as far as the gyro"
             advice = "check the wheel radius and the track width" + (
                 "" if self.is_witnessed else ", and the IMU's scale"
             )
-            return SensorFault(robot, "odometry", since, symptom, "the gyro's turns are used", advice)
+            action = "the gyro's turns are used"
+            return SensorFault(robot, "odometry", since, symptom, action, advice, Code.ODOMETRY_SCALED)
         if ratio >= 0:
             return None
         wheels = "check for swapped encoders or NED axes (`axes: frd` in a map)"
         if self.is_witnessed:
             action = "the ranges fit the gyro, so its turns are used"
-            return SensorFault(robot, "odometry", since, "turns in the opposite direction to the gyro", action, wheels)
+            symptom = "turns in the opposite direction to the gyro"
+            return SensorFault(robot, "odometry", since, symptom, action, wheels, Code.ODOMETRY_INVERTED)
         action = f"the ranges do not show which is right, so {WIDENED}"
         advice = f"drive a left turn, in which both must be positive; if the odometry is not, {wheels}"
-        return SensorFault(robot, "gyro", since, "turns in the opposite direction to the odometry", action, advice)
+        symptom = "turns in the opposite direction to the odometry"
+        return SensorFault(robot, "gyro", since, symptom, action, advice, Code.TURNS_OPPOSITE)
 
 
 def _turning(windows: Sequence[Window], enough: tuple[int, float]) -> list[Window]:

@@ -12,6 +12,7 @@ from math import inf, sqrt
 from msgspec import Struct
 from msgspec.structs import replace as revise
 
+from dgorl.findings import Code
 from dgorl.sensing.disagreement import DISAGREEMENT, WIDENED, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, PER_DEGREE, GyroCheck, Window
@@ -63,7 +64,8 @@ class GyroDoubt(Struct, frozen=True):
 def disagreement_fault(robot: str, since: float) -> SensorFault:
     """Return the fault of a robot whose gyro and odometry have disagreed about a turn at ``since`` seconds."""
     advice = "turn the robot slowly and compare both rates; check for a dead band, and for a gyro zeroed while it moved"
-    return SensorFault(robot, "gyro", since, "and the odometry have disagreed about a turn", WIDENED, advice)
+    symptom = "and the odometry have disagreed about a turn"
+    return SensorFault(robot, "gyro", since, symptom, WIDENED, advice, Code.TURNS_DISAGREE)
 
 
 def _find_unexplained_turn(window: Window, check: GyroCheck) -> float:

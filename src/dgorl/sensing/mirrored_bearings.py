@@ -13,6 +13,7 @@ from math import pi
 import numpy as np
 
 from dgorl.configuration import Bearings
+from dgorl.findings import Code
 from dgorl.measurements import Bearing, Measurement, Movement
 from dgorl.se2 import wrap
 from dgorl.sensing.faults import SensorFault
@@ -52,4 +53,5 @@ def mirrored_bearings(measurements: Iterable[Measurement], settings: Bearings, a
         if min(counts) >= max(LEAST_COUNT, LEAST_SHARE * len(ratios)):
             since = float(min(stamps[0] for stamps, _ in targets))
             symptom = "reports peers behind it as if they were in front, like a radio with two antennas"
-            yield SensorFault(robot, "bearing sensor", since, symptom, action, "list it under `bearings.mirrored`")
+            advice = "list it under `bearings.mirrored`"
+            yield SensorFault(robot, "bearing sensor", since, symptom, action, advice, Code.BEARINGS_MIRRORED)

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 
+from dgorl.findings import Code
 from dgorl.measurements import Measurement, Range
 from dgorl.sensing.faults import SensorFault
 
@@ -28,8 +29,10 @@ def _is_flagged(m: Range) -> bool:
 
 
 def _fault(robot: str, since: float) -> SensorFault:
-    symptom, action = "reports NLOS for nearly every range", "its nlos_probability is ignored"
-    return SensorFault(robot, "radio", since, symptom, action, "check that 1 means blocked and 0 means line of sight")
+    symptom = "reports NLOS for nearly every range"
+    action = "its nlos_probability is ignored"
+    advice = "check that 1 means blocked and 0 means line of sight"
+    return SensorFault(robot, "radio", since, symptom, action, advice, Code.NLOS_FLAG_STUCK)
 
 
 def without_stuck_flags(measurements: Sequence[Measurement]) -> tuple[list[Measurement], list[SensorFault]]:

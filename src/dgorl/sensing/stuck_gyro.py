@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from msgspec import Struct
 from msgspec.structs import replace as revise
 
+from dgorl.findings import Code
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.repeats import Run, Variation, follow
 
@@ -97,12 +98,15 @@ class GyroRun(Struct, frozen=True):
         """Describe a stuck run as a fault that first occurred at ``since`` seconds."""
         value = self.equal.value or 0.0
         if abs(value) >= self.peak and self.changes and self.excess * value > 0:
+            code = Code.GYRO_SATURATED
             symptom = f"saturates at {abs(value):.3g} in fast turns"
             advice = "select a larger full scale in the IMU's driver, or turn more slowly"
         elif self.changes:
+            code = Code.GYRO_FROZEN
             symptom = f"freezes at {value:.3g} while the odometry reports other turns"
             advice = "check the IMU's cable and power, and whether its driver repeats the last sample after an error"
         else:
+            code = Code.GYRO_EMPTY
             symptom = "reports no rotation while the odometry turns"
             advice = "check that the IMU's driver fills in the angular velocity about the vertical axis"
-        return SensorFault(robot, "gyro", since, symptom, "the odometry's turns are used meanwhile", advice)
+        return SensorFault(robot, "gyro", since, symptom, "the odometry's turns are used meanwhile", advice, code)

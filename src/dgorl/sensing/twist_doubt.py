@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import inf
 
+from dgorl.findings import Code
 from dgorl.measurements import SMALLEST_SIGMA, Displacement, Movement
 from dgorl.sensing.disagreement import DISAGREEMENT, WIDENED, Disagreement
 from dgorl.sensing.faults import SensorFault
@@ -57,7 +58,7 @@ class TwistDoubt:
             return []
         symptom = "has poses and twists that have disagreed about a turn"
         advice = "turn the robot slowly and compare both; set `use: poses` or `use: twists` in a map for the right one"
-        return [SensorFault(robot, "odometry", self._since, symptom, WIDENED, advice)]
+        return [SensorFault(robot, "odometry", self._since, symptom, WIDENED, advice, Code.TURNS_DISAGREE)]
 
     def compare(self, step: Step) -> None:
         """Take a step that is not a jump."""

@@ -6,8 +6,8 @@ from dataclasses import replace
 from math import inf
 from pathlib import Path
 
-from dgorl.diagnostics.findings import Finding, Level
 from dgorl.diagnostics.team import Heard, diagnosis
+from dgorl.findings import Finding, Level
 from dgorl.live.agent.agent import Agent
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer

@@ -11,8 +11,8 @@ import pytest
 
 from dgorl.configuration import Configuration, merge
 from dgorl.diagnostics.beacons import Positions, _mirrored, check_beacons, coincident_beacons
-from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
+from dgorl.findings import Level
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.sensing.kinds import robots_of

@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 
 from dgorl.diagnostics import installation
-from dgorl.diagnostics.findings import Finding, Level
 from dgorl.diagnostics.journal import check_journal
 from dgorl.diagnostics.log import check_log
+from dgorl.findings import Finding, Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder

@@ -11,9 +11,9 @@ import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.cli.main import main
-from dgorl.diagnostics.findings import Finding, Level
 from dgorl.diagnostics.initial_poses import check_initial_poses
 from dgorl.diagnostics.log import check_log
+from dgorl.findings import Finding, Level
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Height, Measurement, Odometry, Range, Start
 

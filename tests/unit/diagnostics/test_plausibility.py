@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from dgorl.cli.main import main
-from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
+from dgorl.findings import Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.writer import write_folder

@@ -14,7 +14,6 @@ import pytest
 from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRate, simulate
 from dgorl.cli.main import main
 from dgorl.configuration import Correction, merge
-from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.log import check_log, check_log_quickly
 from dgorl.diagnostics.repairs import clues, proof, search
@@ -25,6 +24,7 @@ from dgorl.diagnostics.repairs.geometry import find_wrong_starts
 from dgorl.diagnostics.repairs.judge import Fit, Grade, fit_window, overall_grade
 from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
+from dgorl.findings import Level
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.writer import write_folder

@@ -55,8 +55,8 @@ def test_there_is_one_row_per_checkpoint_and_parameter() -> None:
 )
 def test_unexpected_noise_is_reported_once_per_sensor(rows: tuple[LearnedParameter, ...], expected: list[str]) -> None:
     found = describe_unexpected_noise(as_rows(TeamCalibration(5.0, (), rows)))
-    assert [what for what, _ in found] == expected
-    assert all("dgorl calibrate" in advice for _, advice in found)
+    assert [each.what for each in found] == expected
+    assert all("dgorl calibrate" in each.advice for each in found)
 
 
 @pytest.mark.parametrize(("factor", "nlos", "is_reported"), [(2.0, 15, False), (2.0, 1, True), (4.0, 15, True)])

@@ -38,7 +38,7 @@ def test_only_a_cleared_suspicion_is_omitted(states: str, jumps: str, faulty: di
 
 
 def test_a_beacon_has_no_odometry_to_blame() -> None:
-    assert [what for what, _ in describe_suspicions({"b1": 7.0, "r2": 3.0}, ["b1"])] == [
+    assert [each.what for each in describe_suspicions({"b1": 7.0, "r2": 3.0}, ["b1"])] == [
         "the measurements contradicted the odometry of r2 (first at t = 3.0 s)",
         "the measurements contradicted the fixed position of b1 (first at t = 7.0 s)",
     ]

@@ -19,7 +19,7 @@ from dgorl.cli import table, watch_table
 from dgorl.cli.commands import doctor
 from dgorl.cli.main import main
 from dgorl.cli.terminal import terminal
-from dgorl.diagnostics.findings import problem
+from dgorl.findings import problem
 from dgorl.io.text import MARKS, json_line, printable, printable_line
 from dgorl.live.agent.json_logs import JsonLines
 from dgorl.live.agent.lines import LinesOut

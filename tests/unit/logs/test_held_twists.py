@@ -10,9 +10,9 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.log import check_log
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
+from dgorl.findings import Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry, Range

@@ -15,7 +15,6 @@ import dgorl
 from dgorl import Configuration, Localizer, Odometry, YawRate, se2
 from dgorl.cli.main import main
 from dgorl.comparison.baselines.gyro import TeamGyroFusion
-from dgorl.diagnostics.findings import finding_of
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.report import read_report
@@ -247,4 +246,4 @@ def test_run_and_doctor_show_the_same_finding(tmp_path: Path, capsys: pytest.Cap
     assert fault.what in " ".join(capsys.readouterr().out.split())
     assert json.loads((tmp_path / "out/summary.json").read_text())["faults"][0]["what"] == fault.what
     main(["doctor", str(tmp_path / "log"), "--json"])
-    assert vars(finding_of(fault)) in json.loads(capsys.readouterr().out)["findings"]
+    assert vars(fault.as_finding()) in json.loads(capsys.readouterr().out)["findings"]

@@ -34,11 +34,11 @@ from dgorl.configuration import (
     supplied_settings,
     without_removals,
 )
-from dgorl.diagnostics.findings import Finding, Level, problem
 from dgorl.diagnostics.installation import installation
 from dgorl.diagnostics.log import check_log
 from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import ConfigurationError, DgorlError, LogError
+from dgorl.findings import Code, Finding, Level, problem
 from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import counted, json_line, printable
 from dgorl.io.yaml_files import yaml_text
@@ -111,7 +111,7 @@ def main(options: Options) -> None:
         if not options.json:
             _show(finding, console)
     counts = Counter(finding.level for finding in findings)
-    if options.write is not None and not any(finding.advice == UNREADABLE for finding in findings):
+    if options.write is not None and not any(finding.code is Code.LOG_UNREADABLE for finding in findings):
         _write_settings(findings, options.write, options, terminal(stderr=True) if options.json else console)
     if options.json:
         found = [dataclasses.asdict(finding) for finding in findings]
@@ -197,7 +197,7 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
     try:
         log = read((path, *options.more_logs), options.map, options.msgs, config=options.config)
     except LogError as error:
-        yield problem("log", str(error), UNREADABLE)
+        yield problem("log", str(error), UNREADABLE, Code.LOG_UNREADABLE)
         return
     if options.config is not None:
         log = dataclasses.replace(log, configuration=supplied_settings(log.settings(options.config)))

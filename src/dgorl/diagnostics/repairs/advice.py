@@ -11,7 +11,6 @@ import numpy as np
 
 from dgorl.configuration import Configuration, Correction, merge
 from dgorl.diagnostics.conventions import Axis
-from dgorl.diagnostics.findings import Finding, Level, note, ok, problem, warning
 from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
@@ -23,6 +22,7 @@ from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, setting
 from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.evaluation.clear_links import ClearLinks
+from dgorl.findings import Finding, Level, note, ok, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.io.yaml_files import yaml_line
 from dgorl.logs.corrections import apply_corrections, with_agent_corrections

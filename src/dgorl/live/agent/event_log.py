@@ -15,6 +15,7 @@ from dgorl.live.agent.overload import suggest_relief
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
 from dgorl.protocol.bundles.envelope import Reason
+from dgorl.sensing.faults import FaultKind
 
 UNRESPONSIVE_S = 5.0
 """A pass of the main loop that takes more than this many seconds is logged."""
@@ -49,7 +50,7 @@ class EventLog:
         self._spent = time.process_time()
         self._rejected: Counter[str] = Counter()
         self._was_overloaded = False
-        self._logged_faults: set[tuple[str, str, str]] = set()
+        self._logged_faults: set[FaultKind] = set()
         self._doubt_s, self._reported_at, self._has_advised = 0.0, inf, False
 
     def check(self, agent: Agent) -> None:

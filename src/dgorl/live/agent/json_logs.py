@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import Any
 
 from dgorl.io.text import printable
-from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.faults import FaultKind, SensorFault
 
 SUMMARY_INTERVAL_S = 60.0
 """Repeats of a warning are summarized once in this many seconds."""
@@ -139,7 +139,7 @@ def _unexpected(kind: type[BaseException], error: BaseException | None, trace: T
         log.critical("an error in the program; please report it", exc_info=(kind, error, trace))
 
 
-def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[tuple[str, str, str]]) -> None:
+def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[FaultKind]) -> None:
     """Warn of each sensor fault whose kind is not in ``logged``, note those that have ended, and update the set."""
     faults = list(faults)
     for kind in sorted(logged - {fault.kind for fault in faults}):
@@ -156,5 +156,6 @@ def log_faults(log: logging.Logger, faults: Iterable[SensorFault], logged: set[t
                 "since": fault.since,
                 "what": fault.what,
                 "advice": fault.advice,
+                "code": fault.code.value,
             }
             log.warning("a sensor is faulty", extra={"fields": fields, "kind": (*fault.kind, fault.since)})

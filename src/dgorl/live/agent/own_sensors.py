@@ -9,6 +9,7 @@ from math import inf
 
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory, build_context
+from dgorl.findings import Code
 from dgorl.measurements import Bearing, Fix, Measurement, Movement, YawRate
 from dgorl.protocol.bundles.bundle import Sealed
 from dgorl.protocol.bundles.wire import reopen
@@ -36,7 +37,8 @@ def late_odometry(robot: str, end: float, now: float) -> tuple[SensorFault, ...]
     if not LATE_INPUT_S < now - end < inf:
         return ()
     symptom, action = f"is {now - end:.1f} s behind", "the robot's motion is unknown, so its peers lose their status"
-    return (SensorFault(robot, "odometry input", end, symptom, action, "check the odometry source and the CPU load"),)
+    advice = "check the odometry source and the CPU load"
+    return (SensorFault(robot, "odometry input", end, symptom, action, advice, Code.INPUT_LATE),)
 
 
 class OwnSensors:
@@ -71,7 +73,7 @@ class OwnSensors:
             return ()
         symptom, action = "is left out, because the robot is `carried`", "its peers locate it as a tag"
         advice = "send `moved` once the robot has been put down"
-        return (SensorFault(self._robot, "odometry", self._carried[0], symptom, action, advice),)
+        return (SensorFault(self._robot, "odometry", self._carried[0], symptom, action, advice, Code.CARRIED),)
 
     def pick_up(self, stamp: float) -> None:
         """Leave out the odometry and the gyro from ``stamp`` seconds on, so that the robot is located as a tag."""

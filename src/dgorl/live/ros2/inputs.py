@@ -12,6 +12,7 @@ from math import dist, inf
 from statistics import median
 
 from dgorl.errors import DgorlError, LogError
+from dgorl.findings import Code
 from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.agent.sensor_lines import FirstPose, line_of
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
@@ -30,7 +31,7 @@ from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
-from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.faults import FaultKind, SensorFault
 from dgorl.sensing.lifts import Sway
 
 MISSING_AFTER_S = 10.0
@@ -91,7 +92,7 @@ class Inputs:
         self._static_transforms = TransformTree(settings.robot)
         self._subscriptions: dict[str, _Subscription] = {}
         self._sensors: dict[str, TopicSensor] = {}
-        self._logged_faults: set[tuple[str, str, str]] = set()
+        self._logged_faults: set[FaultKind] = set()
         self._histories: dict[str, OdometryHistory] = {}
         self._pose_sent_at = -inf
         self._reported: Counter[str] = Counter()
@@ -155,7 +156,7 @@ class Inputs:
             if place and all(dist(place, known) > ANTENNA_TOLERANCE_M for known in self._settings.antennas):
                 symptom, action = f"is at {list(place)} m according to TF ({frame})", "the team file's position is used"
                 advice = f"add `antennas: {{{robot}: {list(place)}}}` to the team file of all robots"
-                faults.append(SensorFault(robot, "antenna", since, symptom, action, advice))
+                faults.append(SensorFault(robot, "antenna", since, symptom, action, advice, Code.ANTENNA_DIFFERS))
         return faults
 
     @property
@@ -207,7 +208,7 @@ class Inputs:
             if name and published.endswith(f"/{name}"):
                 action = f"the outputs name it {published}, which other nodes may not find in TF"
                 advice = f"pass {option} {name}, unless TF has the name {published} too"
-                yield SensorFault(robot, sensor, since, f"is named {name}", action, advice)
+                yield SensorFault(robot, sensor, since, f"is named {name}", action, advice, Code.FRAME_MISMATCH)
 
     def _team_transform_faults(self) -> Iterator[SensorFault]:
         """Yield what in the robot's odometry keeps the transform from the team frame out of its TF tree."""
@@ -216,11 +217,13 @@ class Inputs:
             return
         if history.frame is None:
             advice = "use an odometry topic with poses, or leave out --team-tf"
-            yield SensorFault(robot, "odometry frame", history.since, "is unknown", "no transform is published", advice)
+            symptom = "is unknown"
+            action = "no transform is published"
+            yield SensorFault(robot, "odometry frame", history.since, symptom, action, advice, Code.FRAME_MISMATCH)
         elif history.frame not in ("", odom := self._settings.frames.odom_of(robot)):
             symptom, action = f"is named {history.frame}", f"the transform from the team frame leads to {odom}"
             advice = f"if TF has that name too, pass --odom-frame {history.frame}, and check --base-frame"
-            yield SensorFault(robot, "odometry frame", history.since, symptom, action, advice)
+            yield SensorFault(robot, "odometry frame", history.since, symptom, action, advice, Code.FRAME_MISMATCH)
 
     def _expected_topics(self, bag_map: BagMap) -> dict[str, str]:
         settings, topics = self._settings, expected_topics(bag_map, self._settings.robot)

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError, MeasurementError
+from dgorl.findings import Code
 from dgorl.live.agent.own_sensors import LATE_INPUT_S, STARTUP_S
 from dgorl.live.agent.sensor_lines import fix_line, line_of
 from dgorl.live.ros2.decoding import UndecodableMessage, decode
@@ -197,9 +198,9 @@ class TopicSensor:
         if isinstance(self.fixes, TfFixReader) and not self.fixes.has_pose and self._has_started:
             began = seconds(self._first_arrival_ns or 0)
             sensor = f"fix topic {self._topic}"
-            fault = SensorFault(
-                self._robot, sensor, began, "has no pose", "there are no fixes", self.fixes.missing_link
-            )
+            symptom = "has no pose"
+            action = "there are no fixes"
+            fault = SensorFault(self._robot, sensor, began, symptom, action, self.fixes.missing_link, Code.FIX_MISSING)
             faults = [*faults, fault]
         if isinstance(self.fixes, TfFixReader) and (conflict := self.fixes.fault):
             faults = [*faults, conflict]
@@ -207,10 +208,9 @@ class TopicSensor:
             return faults
         symptom = f"arrives {self.reader.clock.backlog_ns * 1e-9:.1f} s late"
         advice = "reduce the CPU load; if the driver uses another clock, set `stamps: log` in the topic map"
-        return [
-            *faults,
-            SensorFault(self._robot, f"topic {self._topic}", since, symptom, "its timestamps are kept", advice),
-        ]
+        action = "its timestamps are kept"
+        late = SensorFault(self._robot, f"topic {self._topic}", since, symptom, action, advice, Code.INPUT_LATE)
+        return [*faults, late]
 
     def lines(self, raw: bytes, arrival_ns: int) -> Iterator[bytes]:
         """Convert one serialized ROS message to zero or more JSON measurement lines for the agent.

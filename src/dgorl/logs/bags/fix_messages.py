@@ -21,12 +21,17 @@ from dgorl.se2 import Array
 from dgorl.sensing.fixes import (
     NO_SOLUTION,
     NO_UNCERTAINTY,
+    are_valid_spreads,
     gnss_covariance,
     has_heading,
     invalid_fix,
     is_drifting_frame,
     round_variances,
 )
+
+
+class _UncertaintyError(MeasurementError):
+    """A message states no usable uncertainty."""
 
 
 class FixReader:
@@ -73,7 +78,7 @@ class FixReader:
         try:
             return self._read_gnss(message, stamp) if self.is_gnss else self._read_pose(message, stamp)
         except MeasurementError as error:
-            remedy = "; `sigma` in the topic map replaces it" if str(error) == NO_UNCERTAINTY else ""
+            remedy = "; `sigma` in the topic map replaces it" if isinstance(error, _UncertaintyError) else ""
             self._skipped[f"{error} on {self.source.topic}{remedy}"] += 1
             return None
 
@@ -113,8 +118,10 @@ class FixReader:
         return Fix(self._robot, stamp, *position, theta, covariance=covariance, antenna=antenna)
 
     def _check(self, position: tuple[float, float], variances: tuple[float, ...]) -> None:
-        if reason := invalid_fix(position, round_variances(variances), is_gnss=self.is_gnss):
+        if reason := invalid_fix(position, (), is_gnss=self.is_gnss):
             raise MeasurementError(reason)
+        if not are_valid_spreads(round_variances(variances)):
+            raise _UncertaintyError(NO_UNCERTAINTY)
 
 
 def open_fix_reader(

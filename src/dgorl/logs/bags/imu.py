@@ -16,6 +16,7 @@ from dgorl.logs.bags.gravity import GravityFinder
 from dgorl.logs.bags.mapping import ImuSource
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import YawRate
+from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.lifts import Sway, SwayMeter
 from dgorl.sensing.steps import Period
 
@@ -24,6 +25,16 @@ LARGEST_RATE = 1e4
 _Z_AXIS = (0.0, 0.0, 1.0)
 AVERAGED_S = 0.02
 """The samples of a fast IMU are averaged over this time, which keeps a long recording small."""
+
+
+class Mounting(StrEnum):
+    """The source of an IMU's orientation on its robot."""
+
+    TOPIC_MAP = "the topic map"
+    BASE_FRAME = "its frame, which is the robot's base frame"
+    TF = "TF"
+    FRAME_NAME = "the frame's name"
+    GRAVITY = "gravity"
 
 
 class GyroReader:
@@ -36,7 +47,7 @@ class GyroReader:
 
     def __init__(self, robot: str, source: ImuSource, tree: TransformTree, skipped: Counter[str]) -> None:
         self.skipped = skipped
-        self.mounting: str | None = None
+        self.mounting: Mounting | None = None
         self._robot, self._source, self._tree = robot, source, tree
         self._scale = (radians(1.0) if source.unit == "deg" else 1.0) * (source.scale or 1.0)
         self._up: Sequence[float] = _Z_AXIS
@@ -51,7 +62,7 @@ class GyroReader:
         """Return the yaw rate of a message with the timestamp ``stamp`` in seconds, or None if it has none."""
         if not self.is_selected(message):
             return None
-        if self.mounting in (None, "gravity"):
+        if self.mounting in (None, Mounting.GRAVITY):
             self._find_mounting(message)
         omega, (x, y, z) = message.angular_velocity, self._up
         rate = omega.x * x + omega.y * y + omega.z * z
@@ -72,18 +83,18 @@ class GyroReader:
     def _find_mounting(self, message: Any) -> None:
         frame = message.header.frame_id
         if self._source.up is not None:
-            self._set_up(self._source.up, "the topic map")
+            self._set_up(self._source.up, Mounting.TOPIC_MAP)
         elif (pose := self._tree.pose_in_base(frame)) is not None:
             is_base_frame = np.array_equal(pose, np.eye(len(pose)))  # The base frame is found even without TF.
-            self._set_up(pose[2, :3].tolist(), "its frame, which is the robot's base frame" if is_base_frame else "TF")
+            self._set_up(pose[2, :3].tolist(), Mounting.BASE_FRAME if is_base_frame else Mounting.TF)
         elif (code := named_convention(frame)) is not None:
-            self._set_up(body_of(code).up.tolist(), "the frame's name")
+            self._set_up(body_of(code).up.tolist(), Mounting.FRAME_NAME)
         elif up := self._gravity.add([getattr(message.linear_acceleration, axis) for axis in "xyz"]):
-            self._set_up(up, "gravity")
+            self._set_up(up, Mounting.GRAVITY)
         else:
             self._set_up(_Z_AXIS, None)
 
-    def _set_up(self, direction: Sequence[float], mounting: str | None) -> None:
+    def _set_up(self, direction: Sequence[float], mounting: Mounting | None) -> None:
         if size := hypot(*direction):
             self._up = [each / size for each in direction]
             self.mounting = mounting

@@ -12,7 +12,7 @@ from dgorl.errors import LogError, MeasurementError
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.fields import FieldError
 from dgorl.logs.bags.harvest import require_topic
-from dgorl.logs.bags.imu import Averager, GyroReader
+from dgorl.logs.bags.imu import Averager, GyroReader, Mounting
 from dgorl.logs.bags.lift_messages import FlightCheck
 from dgorl.logs.bags.mapping import BagMap, ImuSource, PoseSource
 from dgorl.logs.bags.message_types import IMU, TF
@@ -134,7 +134,11 @@ class RobotMotion:
 
     def yaw_rates(self) -> list[YawRate]:
         """Return the gyro samples in time order."""
-        if self.robot.imu is not None and self.gyro is not None and self.gyro.mounting not in (None, "the topic map"):
+        if (
+            self.robot.imu is not None
+            and self.gyro is not None
+            and self.gyro.mounting not in (None, Mounting.TOPIC_MAP)
+        ):
             self._account.notes.append(f"The mounting of {self.robot.imu.topic} was taken from {self.gyro.mounting}.")
         averager = Averager()
         return [mean for sample in sorted(self._yaw_rates, key=attrgetter("stamp")) for mean in averager.add(sample)]

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from dgorl.errors import MeasurementError
+from dgorl.findings import Code
 from dgorl.io.text import brief, quoted
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.stamps import nanoseconds, seconds
@@ -109,7 +110,7 @@ class TfFixReader:
         symptom = f"on {self.source.topic} alternates between two values, so it has two publishers"
         action = "a repeated identity is ignored, and any other conflict stops the fixes"
         advice = "stop the second publisher, which is often a static_transform_publisher in a launch file"
-        return SensorFault(self._robot, sensor, since, symptom, action, advice)
+        return SensorFault(self._robot, sensor, since, symptom, action, advice, Code.TRANSFORM_CONFLICT)
 
     def select(self, message: Any) -> list[tuple[int, WorldPose]]:
         """Return the robot's poses that a ``TFMessage`` completes, each after its header timestamp in nanoseconds."""

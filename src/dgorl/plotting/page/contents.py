@@ -16,11 +16,10 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
 from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
-from dgorl.evaluation.overturned import describe_overturned
 from dgorl.evaluation.records import PairRecord, Records, truth_at
-from dgorl.evaluation.sensors import describe_late_ranges, describe_odometry, find_usual_odometry
-from dgorl.evaluation.stalls import describe_stalls, find_stalls
-from dgorl.evaluation.suspicions import describe_suspicions
+from dgorl.evaluation.sensors import describe_odometry, find_usual_odometry
+from dgorl.evaluation.stalls import find_stalls
+from dgorl.evaluation.summary_findings import find_incidents, read_findings
 from dgorl.evaluation.world_scores import has_measured_world
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.io.text import printable
@@ -158,18 +157,10 @@ def has_world_frame(records: Records) -> bool:
 
 def _list_warnings(summary: Mapping[str, Any]) -> list[str]:
     """Return the sentences for the top of the page."""
-    beacons = summary.get("configuration", {}).get("beacons", ())
-    found = [
-        *describe_overturned(summary.get("overturned", {})),
-        *describe_stalls(summary.get("stalls", {})),
-        *describe_suspicions(summary.get("faulty", {}), beacons),
-        *describe_late_ranges(summary.get("calibration", ())),
-        *((each["what"], each["advice"]) for each in summary.get("diagnosis", ())),
-        *((each["what"], each["advice"]) for each in summary.get("no_world_pose", ())),
-    ]
+    found = [*find_incidents(summary), *read_findings(summary, "diagnosis"), *read_findings(summary, "no_world_pose")]
     return [
-        *(f"Fault: {fault['what']}. To fix it, {fault['advice']}." for fault in summary.get("faults", ())),
-        *(f"Warning: {'; '.join(filter(None, clauses))}." for clauses in found),
+        *(f"Fault: {fault.what}. To fix it, {fault.advice}." for fault in read_findings(summary, "faults")),
+        *(f"Warning: {each.what}; {each.advice}." if each.advice else f"Warning: {each.what}." for each in found),
         *(f"Warning: {what}." for what in summary.get("wrong_settings", ())),
     ]
 
