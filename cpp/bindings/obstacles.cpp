@@ -39,11 +39,11 @@ nb::object measure_clearances(const ObstacleGrid& grid, nb::handle positions) {
 }
 
 void make_site(Site* self, nb::handle statistics, std::shared_ptr<ObstacleGrid> map) {
-  Site site{{}, std::move(map)};
-#define DGORL_READ(name) site.statistics.name = nb::cast<double>(statistics.attr(#name));
+  ObstacleStatistics values;
+#define DGORL_READ(name) values.name = nb::cast<double>(statistics.attr(#name));
   DGORL_OBSTACLE_STATISTICS(DGORL_READ)
 #undef DGORL_READ
-  new (self) Site(std::move(site));
+  new (self) Site(values, std::move(map));
 }
 
 }  // namespace
@@ -53,7 +53,11 @@ void bind_obstacles(nb::module_& m) {
       .def("__init__", &make_grid, "cells"_a, "resolution"_a, "origin"_a)
       .def("count", &count_on_lines, "lines"_a)
       .def("clearances", &measure_clearances, "positions"_a);
-  nb::class_<Site>(m, "Site").def("__init__", &make_site, "statistics"_a, "map"_a);
+  nb::class_<Site>(m, "Site")
+      .def("__init__", &make_site, "statistics"_a, "map"_a)
+      .def(
+          "count_along", [](const Site& site, double length) { return site.along(std::abs(length)).count; },
+          "length"_a);
 }
 
 }  // namespace dgorl::bindings

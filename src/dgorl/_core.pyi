@@ -641,6 +641,8 @@ class Site:
     """The model of a site's obstacles, from ``ObstacleStatistics`` and its map."""
 
     def __init__(self, statistics: object, map: ObstacleGrid) -> None: ...
+    def count_along(self, length: float) -> float:
+        """Return the expected number of obstacles on a link of which only the length in meters is known."""
 
 @final
 class ExcessClasses:

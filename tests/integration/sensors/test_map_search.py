@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import dgorl
-from dgorl import Fix, Log, Odometry, Range, se2
+from dgorl import Bearing, Fix, Log, Odometry, Range, se2
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
@@ -20,6 +20,7 @@ from dgorl.estimator.tracking.initiation.proposals import Refusal
 from dgorl.estimator.world.frame import select_in_world
 from dgorl.estimator.world.monte_carlo.placing import passes_map
 from dgorl.logs.log import in_order
+from dgorl.measurements import known_at
 from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
 
 STEP_S = 0.5
@@ -163,48 +164,45 @@ def test_the_particles_wait_for_one_checkpoint_when_stage_2_first_agrees(monkeyp
     assert find_time_of_placing() == usual + CHECKPOINT_INTERVAL
 
 
-def record_searches(log):
-    """Return the searches at each checkpoint of a replay."""
+def judge(log, now, pose, *, waited_s=0.0):
+    """Return the reasons for which a world pose that stage 2 proposes for r2 is refused at a checkpoint."""
     found = {}
 
-    def locate(*arguments):
-        checkpoint = search_on_map(*arguments)
-        found[checkpoint.stamp] = checkpoint.map_searches
+    def locate(checkpoint, step, failures):
+        checkpoint = search_on_map(checkpoint, step, failures)
+        if checkpoint.stamp != now:
+            return checkpoint
+        ((key, search),) = checkpoint.map_searches.items()
+        (parked,) = select_in_world(checkpoint.tracks)
+        poses = {parked: PARKED, key: pose}
+        paths = {each: PoseSequence(search.keyframe, np.array([at])) for each, at in poses.items()}
+        searches = {key: search._replace(began=search.began - waited_s)}
+        with collect_events(now) as events:
+            passes = passes_map(searches, Component({**paths, WORLD_KEY: WORLD_POSES}), step)
+        assert passes == (not events)
+        found[now] = [each.result for each in events]
         return checkpoint
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("dgorl.estimator.pipeline.algorithm_3.search_on_map", locate)
-        estimates_of(log)
-    return found
-
-
-def judge(searches, now, *poses):
-    """Return the reasons for which the particles refuse the world poses of robots that are all searched like r2."""
-    ((key, search),) = searches[now].items()
-    keys = [key._replace(robot=f"r{k + 2}") for k in range(len(poses))]
-    paths = {key: PoseSequence(search.keyframe, np.array([pose])) for key, pose in zip(keys, poses, strict=True)}
-    with collect_events(now) as events:
-        passes = passes_map(dict.fromkeys(keys, search), Component({**paths, WORLD_KEY: WORLD_POSES}), now)
-    assert passes == (not events)
-    return [each.result for each in events]
-
-
-def test_the_particles_allow_only_poses_among_their_candidates():
-    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN)))
-    now = max(searches)
-    twin = (35.0, 5.0, -pi / 2)
-    assert judge(searches, now, (15.0, 5.0, -pi / 2), twin) == []
-    assert judge(searches, now, (15.0, 5.0, pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
-    assert judge(searches, now, (13.3, 5.0, -pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
-    assert judge(searches, now, (8.0, 2.0, -pi / 2), twin) == [Refusal.UNLIKELY_ON_MAP]
-
-
-def test_a_single_robot_is_not_merged_at_one_of_two_candidates():
-    """Only ranges between newcomers could tell stage 2 more than the particles know."""
-    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN)))
-    assert judge(searches, max(searches), (15.0, 5.0, -pi / 2)) == [Refusal.UNLIKELY_ON_MAP]
+        estimates_of(replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= now + 2.0)))
+    return found[now]
 
 
 def test_even_the_true_pose_waits_while_the_path_is_short():
-    searches = record_searches(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0))
-    assert judge(searches, 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
+    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
+
+
+def test_the_wait_for_a_longer_path_ends():
+    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0), waited_s=31.0) == []
+
+
+def test_a_short_path_does_not_wait_in_an_empty_hall():
+    hall = OccupancyMap.from_cells(np.full((200, 800), FREE, np.uint8), CELL_M, (0.0, 0.0, 0.0))
+    assert judge(drive(ROUTE, hall, excess_m=0.0), 5.0, (4.5, 2.0, 0.0)) == []
+
+
+def test_a_short_path_does_not_wait_if_bearings_locate_the_robot():
+    log = drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0)
+    bearings = [Bearing("r1", "r2", t, atan2(-7.0, 0.5 * t), 0.03) for t in (1.0, 2.0, 3.0, 4.0)]
+    assert judge(replace(log, measurements=in_order([*log.measurements, *bearings])), 5.0, (4.5, 2.0, 0.0)) == []

@@ -6,6 +6,8 @@ import numpy as np
 import pytest
 
 from dgorl import _core
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
 from dgorl.simulation.racks import Rack
 from tests.support.site_maps import map_of
 
@@ -51,3 +53,25 @@ def test_specks_and_legs_are_no_obstacles_and_a_double_wall_is_one():
     small = (2, 4, 2.05, 4.05), (4, 3.9, 4.2, 4.1)
     double = (8, 0, 8.05, 9), (8.2, 0, 8.25, 9)
     assert map_of(*small, *double).obstacles.count([(1, 4.02, 7, 4.02), (1, 4.02, 9, 4.02)]).tolist() == [0, 1]
+
+
+def count_by_length(site_map, length):
+    return _core.Site(STATISTICS.obstacles, site_map.obstacles).count_along(length)
+
+
+def test_a_link_without_world_poses_meets_nothing_in_an_empty_hall():
+    assert [count_by_length(map_of(), length) for length in (0.0, 4.0, 15.0, 1e9)] == [0.0] * 4
+
+
+def test_a_link_without_world_poses_has_the_mean_count_of_the_map():
+    """As for Buffon's needle, a link of length L crosses 2 L / (π d) parallel walls that are d apart."""
+    cells = np.zeros((2000, 2000), np.uint8)
+    cells[:, ::100] = OCCUPIED
+    rows = OccupancyMap.from_cells(cells, 0.1, (0.0, 0.0, 0.0))
+    for length in (4.5, 15.0):
+        assert count_by_length(rows, length) == pytest.approx(2 * length / (pi * 10.0), abs=0.08)
+
+
+def test_links_that_no_radio_hears_do_not_count():
+    walls = map_of(*((x, 0, x + 0.1, 10) for x in range(1, 20)))
+    assert 1.0 < count_by_length(walls, 18.0) <= STATISTICS.obstacles.most_heard_obstacles

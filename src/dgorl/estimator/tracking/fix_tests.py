@@ -64,10 +64,6 @@ class LinkSupport(NamedTuple):
         """Return whether the member has had a link shortly before ``now``."""
         return now - self.measured_at <= TRACKING.fix_outlier_s
 
-    def object_at(self, now: float) -> bool:
-        """Return whether the member has links that do not confirm its position. They may only be blocked."""
-        return self.is_measured_at(now) and not self.is_agreed
-
 
 class FixTests(NamedTuple):
     """The sources of one track whose last fix was ``accepted``, however long ago, and those that are ``wrong`` now."""

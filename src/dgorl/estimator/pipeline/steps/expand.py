@@ -45,7 +45,7 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
             if lost := _find_lost(component, tracks, step.now):
                 refuse(Origin.SEARCH, lost, step.now, Refusal.UNDETERMINED)
                 continue
-            if not passes_map(checkpoint.map_searches, component, step.now):
+            if not passes_map(checkpoint.map_searches, component, step):
                 continue
             started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
             if isinstance(started, Track):

@@ -69,6 +69,7 @@ class Refusal(Enum):
     TOO_UNCERTAIN = "they are too uncertain"
     SHORT_PATH = "the path is too short to be checked on the site map"
     UNLIKELY_ON_MAP = "the particles on the site map lie elsewhere"
+    """Only the pickled events of release 0.11.0 have this."""
 
 
 class Accuracy(NamedTuple):

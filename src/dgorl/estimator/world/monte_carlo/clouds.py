@@ -39,6 +39,8 @@ class MapSearch(NamedTuple):
     """The search for one robot, which uses no data before ``since`` seconds. Its ``cloud`` is that of a keyframe."""
 
     since: float
+    began: float
+    """The time in seconds of the checkpoint at which the robot was first searched for."""
     first_misfit: float = 0.0
     keyframe: int = 0
     cloud: _core.Cloud | None = None
@@ -64,7 +66,7 @@ def continue_searches(
     They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
     track's classes of the obstacles' excess, after these ranges have weighed them.
     """
-    searches = {key: _keep_valid(earlier.get(key), since) for key, since in step.valid_from.items()}
+    searches = {key: _keep_valid(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
     low = max(step.now - MAP_SEARCH.history_s, step.low)
     own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in searches.items())
     paths = {key: path for each in own for key, path in each.sequences.items()}
@@ -74,7 +76,7 @@ def continue_searches(
     classes = world.excess_classes
     for key, search in searches.items():
         if search.cloud is None or search.keyframe < paths[key].first:
-            search = MapSearch(search.since, search.first_misfit, paths[key].first)
+            search = MapSearch(search.since, search.began, search.first_misfit, paths[key].first)
         ends = [(peers.get(each, inf), each not in search.peers) for each in component.segments]
         sigmas = _find_error_sigmas(step, key.robot)
         seed = _make_seed(*step.seed, key.robot, len(peers))
@@ -85,12 +87,12 @@ def continue_searches(
         if searches[key].is_fitting:
             classes = weighed
         elif cloud is not None and cloud.misfit > MAP_SEARCH.lost_nats:
-            searches[key] = MapSearch(step.now, MAP_SEARCH.inherited_nats)
+            searches[key] = MapSearch(step.now, search.began, MAP_SEARCH.inherited_nats)
     return searches, classes
 
 
-def _keep_valid(search: MapSearch | None, since: float) -> MapSearch:
-    return MapSearch(since) if search is None or search.since < since else search
+def _keep_valid(search: MapSearch | None, since: float, now: float) -> MapSearch:
+    return MapSearch(since, now) if search is None or search.since < since else search
 
 
 def _measure_sigmas(step: Step, world: Track) -> dict[SegmentKey, float]:

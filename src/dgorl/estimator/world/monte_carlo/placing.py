@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Iterable, Mapping, Set
 from dataclasses import replace
+from math import inf
 
 import numpy as np
 
-from dgorl._core import Cloud, rotate_covariance
+from dgorl._core import rotate_covariance
+from dgorl.configuration import site_map_of
 from dgorl.estimator.integrity.life_cycle.losses import without_members
 from dgorl.estimator.optimization.graph.component import Component, Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.standstill import MOTION
 from dgorl.estimator.tracking.initiation.proposals import Origin, Refusal, admit, refuse, refusing_undetermined
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import WorldPose
@@ -19,42 +20,67 @@ from dgorl.estimator.world.fixes.merging import propose_world_pose
 from dgorl.estimator.world.frame import find_track_of
 from dgorl.estimator.world.monte_carlo.clouds import Candidate, MapSearch
 from dgorl.estimator.world.monte_carlo.tuning import MAP_SEARCH
-from dgorl.se2 import Array
+from dgorl.estimator.world.walls.fit import measure_length
 
 Searches = Mapping[SegmentKey, MapSearch]
 
 
-def passes_map(searches: Searches, component: Component, now: float) -> bool:
-    """Return whether the particles allow the new world poses that stage 2 has found, and report why they do not."""
-    clouds = {key: cloud for key, each in searches.items() if (cloud := _find_judge(each, component, key)) is not None}
-    travel_m = max((cloud.travel for cloud in clouds.values()), default=0.0)
-    if MOTION.negligible_motion_m < travel_m < MAP_SEARCH.trusted_travel_m:
-        refuse(Origin.SEARCH, clouds, now, Refusal.SHORT_PATH, travel_m=travel_m, limit_m=MAP_SEARCH.trusted_travel_m)
-        return False
-    poses = {key: component.sequences[key].at(searches[key].keyframe) for key in clouds}
-    # Stage 2 adds only the ranges between newcomers to what the particles know, and a single one has none.
-    is_single = sum(key in searches for key in component.segments) == 1
-    limit = MAP_SEARCH.placing_share if is_single else MAP_SEARCH.refusing_share
-    size = 1.0 if is_single else MAP_SEARCH.refusing_size
-    shares = {key: _measure_support(cloud, poses[key], size) for key, cloud in clouds.items()}
-    refused = [key for key, share in shares.items() if share < limit]
+def passes_map(searches: Searches, component: Component, step: Step) -> bool:
+    """Return whether the new world poses of stage 2 are free of an NLOS bias that it cannot know, or report that.
+
+    Stage 2 does not know the walls on a link. Until the ends of that link have moved, it has seen only one bias, which
+    passes for a distance or a heading. Such poses wait for the particles' consent, for at most ``history_s``.
+    """
+    judges = {key: each for key, each in searches.items() if _can_judge(each, component, key, step.now)}
+    links = [(key, peer) for key in judges for peer in _find_ranged(step, component, key) if peer not in searches]
+    travel_m = max((_measure_travel(component, pair) for pair in links), default=inf)
+    if travel_m >= MAP_SEARCH.trusted_travel_m:
+        return True
+    blocked = {key for key, peer in links if _may_be_blocked(step, component, judges[key], key, peer)}
+    refused = [key for key in blocked if _measure_support(judges[key], component, key) < MAP_SEARCH.placing_share]
     if refused:
-        numbers = {"probability": min(shares.values()), "limit": limit}
-        refuse(Origin.SEARCH, refused, now, Refusal.UNLIKELY_ON_MAP, **numbers)
+        numbers = {"travel_m": travel_m, "limit_m": MAP_SEARCH.trusted_travel_m}
+        refuse(Origin.SEARCH, refused, step.now, Refusal.SHORT_PATH, **numbers)
     return not refused
 
 
-def _find_judge(search: MapSearch, component: Component, key: SegmentKey) -> Cloud | None:
-    """Return a robot's cloud, if it fits and a component has a world pose of that robot at its time."""
+def _can_judge(search: MapSearch, component: Component, key: SegmentKey, now: float) -> bool:
+    """Return whether a search fits and is new, and a component has a world pose of its robot at its time."""
     path = component.sequences.get(key)
     has_pose = component.has_world and path is not None and path.first <= search.keyframe <= path.last
-    return search.cloud if has_pose and search.is_fitting else None
+    return has_pose and search.is_fitting and now - search.began <= MAP_SEARCH.history_s
 
 
-def _measure_support(cloud: Cloud, pose: Array, size: float) -> float:
-    """Return the probability of the region around a world pose (3,) that is ``size`` times as wide as a mode."""
-    angle = size * MAP_SEARCH.mode_rad if cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
-    return cloud.share_near(pose.tolist(), size * MAP_SEARCH.mode_m, angle)
+def _find_ranged(step: Step, component: Component, key: SegmentKey) -> list[SegmentKey]:
+    """Return the members to which a robot has ranges, unless bearings or relative poses locate it too."""
+    tables = step.view.tables
+    has_poses = any(key in (link.robot, link.reference) for link in component.links)
+    if has_poses or tables["bearing"].core.partners(key.robot, step.low, step.now):
+        return []
+    names = tables["range"].core.partners(key.robot, step.low, step.now)
+    return [each for each in component.segments if each.robot in names]
+
+
+def _measure_travel(component: Component, keys: Iterable[SegmentKey]) -> float:
+    """Return how far some members have traveled together, in meters."""
+    return sum(measure_length(component.sequences[key].poses @ (1, 1j, 0)) for key in keys)
+
+
+def _may_be_blocked(step: Step, component: Component, search: MapSearch, key: SegmentKey, peer: SegmentKey) -> bool:
+    """Return whether the map has an obstacle on a link, at the proposed pose or at the likeliest candidate."""
+    site_map = site_map_of(step.view.given)
+    assert site_map is not None
+    poses = np.array([component.sequences[key].poses[-1], *(each.pose for each in search.candidates[:1])])
+    ends = np.broadcast_to(component.sequences[peer].poses[-1], poses.shape)
+    return not site_map.are_clear(poses[:, :2], ends[:, :2]).all()
+
+
+def _measure_support(search: MapSearch, component: Component, key: SegmentKey) -> float:
+    """Return the probability of a mode around the world pose that a component has for a robot."""
+    assert search.cloud is not None
+    pose = component.sequences[key].at(search.keyframe)
+    angle = MAP_SEARCH.mode_rad if search.cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
+    return search.cloud.share_near(pose.tolist(), MAP_SEARCH.mode_m, angle)
 
 
 def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held: Set[SegmentKey]) -> tuple[Track, ...]:

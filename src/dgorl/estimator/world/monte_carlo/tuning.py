@@ -76,16 +76,7 @@ class MapSearchTuning:
     least_sigmas: tuple[float, float, float] = (0.075, 0.075, 0.01)
     """In meters and radians. They are added to the σ of that pose, because the particles take the map for exact."""
     trusted_travel_m: float = 5.0
-    """Robots that have begun to drive are left to the particles until one has driven this far.
-
-    Stage 2 does not know the walls on a link. On a short path, it takes a change of their excess for a heading.
-    """
-    refusing_share: float = 0.02
-    refusing_size: float = 0.5
-    """Poses of several robots from stage 2 are refused if one has less probability within this share of a mode's width.
-
-    A whole mode around a pose that is 2 m off would still overlap the true one.
-    """
+    """Once the ends of a link have traveled this far together, it has met several NLOS biases."""
 
 
 MAP_SEARCH = MapSearchTuning()
