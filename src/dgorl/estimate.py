@@ -80,6 +80,7 @@ class ReasonCode(StrEnum):
     FIX_UNCONFIRMED = "fix_unconfirmed"
     FIX_DISPUTED = "fix_disputed"
     POSE_DISPUTED = "pose_disputed"
+    MAP_DISPUTED = "map_disputed"
 
 
 class TeamFrameStatus(StrEnum):
@@ -95,6 +96,7 @@ class TeamFrameStatus(StrEnum):
     OWN_ODOMETRY_LATE = "own_odometry_late"
     INTERNAL_ERROR = "internal_error"
     POSE_DISPUTED = "pose_disputed"
+    MAP_DISPUTED = "map_disputed"
 
 
 class WorldStatus(StrEnum):

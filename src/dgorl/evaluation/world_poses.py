@@ -23,6 +23,7 @@ _CAUSES = {
     TeamFrameStatus.UNCERTAIN: ("the pose is too uncertain", "add fixes, or raise `status.accuracy`"),
     TeamFrameStatus.INCONSISTENT: ("the measurements contradict the odometry", "check the log with `dgorl doctor`"),
     TeamFrameStatus.FIX_DISPUTED: ("the fixes contradict each other", "check that all sources use the same map"),
+    TeamFrameStatus.MAP_DISPUTED: ("the poses lead through walls", "check that all sources use the site map's frame"),
     TeamFrameStatus.POSE_DISPUTED: ("an operator's pose contradicts the estimate", "remove that pose if it is wrong"),
     TeamFrameStatus.OWN_ODOMETRY_LATE: ("the odometry is missing", "check that it covers the time of the fixes"),
     TeamFrameStatus.INTERNAL_ERROR: ("the estimator has failed", "please report the traceback, together with the log"),

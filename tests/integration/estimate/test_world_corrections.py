@@ -59,7 +59,9 @@ def test_a_parked_team_gets_its_poses_one_by_one_and_a_slip_of_the_hand_moves_on
     log = parked(30)
     poses = set_pose(log, "r1", 2.0), set_pose(log, "r2", 4.0), set_pose(log, "r3", 6.0, ELSEWHERE)
     estimates = every_update(adding(log, *poses, set_pose(log, "r3", 9.0)))
-    assert world_error(log, estimates[7.0]["r3"], ELSEWHERE) < 0.1
+    slipped = estimates[7.0]["r3"]  # The ranges object to that pose, so only the verdict has it.
+    assert (slipped.world_verdict.status, slipped.team_pose) == ("unconfirmed", None)
+    assert slipped.world_verdict.pose.pose[:2] == pytest.approx((poses[2][0].x, poses[2][0].y), abs=0.1)
     assert all(world_error(log, each) < 0.1 for t in (10.0, 30.0) for each in estimates[t].values())
     assert estimates[30.0]["r1"]["r3"].status is Status.TRACKED
     assert_never_wrong(log, estimates)

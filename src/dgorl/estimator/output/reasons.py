@@ -62,6 +62,10 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "relocalize {robot} if its fixes are wrong; otherwise they are accepted after a minute",
     ),
     ReasonCode.POSE_DISPUTED: (f"the pose that an operator has set for {{robot}} {DISPUTED}", SETTLE_DISPUTE),
+    ReasonCode.MAP_DISPUTED: (
+        "the fixes or anchors that locate {robot} lead through wall after wall of the site map",
+        "give the localizer and the anchors the frame of that map, or set the pose of the robot that has the fault",
+    ),
     ReasonCode.OUTSIDE_NEIGHBORHOOD: (
         "the peer is outside the neighborhood that this robot estimates",
         "come into range, or raise `neighbourhood`",
@@ -165,10 +169,7 @@ _WORLD_TEXTS: Mapping[WorldStatus, tuple[str, str]] = {
         "set the pose of that robot; otherwise its fixes are accepted after `fix_patience`",
     ),
     WorldStatus.POSE_DISPUTED: _TEXTS[ReasonCode.POSE_DISPUTED],
-    WorldStatus.MAP_DISPUTED: (
-        "the fixes or anchors that locate {robot} lead through wall after wall of the site map",
-        "give the localizer and the anchors the frame of that map, or set the pose of the robot that has the fault",
-    ),
+    WorldStatus.MAP_DISPUTED: _TEXTS[ReasonCode.MAP_DISPUTED],
     WorldStatus.CARRIED: ("{robot} is carried", "call `moved` once it has been put down"),
     WorldStatus.MOVED: ("{robot} was moved", _SET_POSE),
 }

@@ -23,13 +23,13 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
-from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose, WorldStatus
+from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.output.world_verdict import Testimony
+from dgorl.estimator.output.world_verdict import WITHHOLDINGS, Testimony
 from dgorl.estimator.store.segments import Segment, SegmentKey, is_missing, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, LATE
@@ -43,14 +43,7 @@ _CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-3
 _LOSSES = {
     ReasonCode.OWN_ODOMETRY_LATE: TeamFrameStatus.OWN_ODOMETRY_LATE,
-    ReasonCode.FIX_DISPUTED: TeamFrameStatus.FIX_DISPUTED,
 }
-_WITHHELD = {
-    WorldStatus.INCONSISTENT: TeamFrameStatus.INCONSISTENT,
-    WorldStatus.FIX_DISPUTED: TeamFrameStatus.FIX_DISPUTED,
-    WorldStatus.POSE_DISPUTED: TeamFrameStatus.POSE_DISPUTED,
-}
-"""The verdicts under which a robot has no team pose."""
 
 
 def has_surveyed_world(configuration: Configuration) -> bool:
@@ -149,8 +142,8 @@ class TeamFrame:
             if (carrier := self.carrier(view, team, own, now)) is None:
                 return TeamFrameStatus.NO_REFERENCE
             return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
-        if withheld := _WITHHELD.get(testimony.status):
-            return withheld
+        if withheld := WITHHOLDINGS.get(testimony.status):
+            return withheld.team_frame_status
         has_any_origin = self.fixed_since <= now or view.configuration.site_map is not None
         if is_world and WORLD in estimate and has_any_origin:
             return partial(find_site_pose, estimate[WORLD], jumps, limits)

@@ -9,7 +9,7 @@ from math import hypot, inf, radians, sqrt
 
 import numpy as np
 
-from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status
+from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, Status, WorldStatus
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
@@ -25,7 +25,7 @@ from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
-from dgorl.estimator.output.world_verdict import hear_witnesses
+from dgorl.estimator.output.world_verdict import WITHHOLDINGS, hear_witnesses
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
@@ -121,7 +121,11 @@ class RobotView:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
         unconfirmed = state.unconfirmed - self._team.fix_tests.vouched_for
-        if fault := self.testimony.reason or self._lacking_confirmation(self._own, unconfirmed):
+        fault = self._lacking_confirmation(self._own, unconfirmed)
+        status = self.testimony.status
+        if status in WITHHOLDINGS and (fault is None or status is not WorldStatus.UNCONFIRMED):
+            fault = because(WITHHOLDINGS[status].reason_code, robot=self.testimony.culprit)
+        if fault is not None:
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
         return self._with_pose(None, seen, *self._classify(seen), 0.0)
 

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from math import inf, sqrt
-from types import MappingProxyType
+from math import sqrt
 from typing import NamedTuple
 
 from dgorl._core import rotate_covariance
@@ -12,6 +11,7 @@ from dgorl.estimate import (
     Estimate,
     PeerEstimate,
     ReasonCode,
+    TeamFrameStatus,
     TeamPose,
     Witness,
     WorldCandidate,
@@ -19,82 +19,63 @@ from dgorl.estimate import (
     WorldVerdict,
 )
 from dgorl.estimator.events import Event, EventKind
+from dgorl.estimator.integrity.record import PoseRecord, Stance
+from dgorl.estimator.integrity.verdicts import judge, list_objections
+from dgorl.estimator.integrity.witnesses import TrackerTests, hear_tracker
 from dgorl.estimator.output.chain import Step
-from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, Reason, because, explain_world_status
+from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, explain_world_status
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.fix_tests import LinkSupport
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
 from dgorl.sensing.faults import FIX
 
-_REASONS = {
-    WorldStatus.FIX_DISPUTED: ReasonCode.FIX_DISPUTED,
-    WorldStatus.POSE_DISPUTED: ReasonCode.POSE_DISPUTED,
-}
 _WITHOUT_POSE = (WorldStatus.NO_POSE, WorldStatus.INCONSISTENT)
 
 
+class Withholding(NamedTuple):
+    """What the team pose and the peer ``world`` report while the verdict stops a robot."""
+
+    team_frame_status: TeamFrameStatus
+    reason_code: ReasonCode
+
+
+WITHHOLDINGS: Mapping[WorldStatus, Withholding] = {
+    WorldStatus.INCONSISTENT: Withholding(TeamFrameStatus.INCONSISTENT, ReasonCode.INCONSISTENT),
+    WorldStatus.FIX_DISPUTED: Withholding(TeamFrameStatus.FIX_DISPUTED, ReasonCode.FIX_DISPUTED),
+    WorldStatus.POSE_DISPUTED: Withholding(TeamFrameStatus.POSE_DISPUTED, ReasonCode.POSE_DISPUTED),
+    WorldStatus.MAP_DISPUTED: Withholding(TeamFrameStatus.MAP_DISPUTED, ReasonCode.MAP_DISPUTED),
+    WorldStatus.UNCONFIRMED: Withholding(TeamFrameStatus.NOT_LOCATED, ReasonCode.FIX_UNCONFIRMED),
+    WorldStatus.NO_POSE: Withholding(TeamFrameStatus.NOT_LOCATED, ReasonCode.MAP_DISPUTED),
+}
+
+
 class Testimony(NamedTuple):
-    """What speaks for and against a world pose, apart from its covariance."""
+    """The ``status`` of the world pose of a ``robot`` by its ``record``, apart from its covariance."""
 
     status: WorldStatus
-    culprit: str
-    """The robot whose fixes or pose have to be checked."""
-    support: Mapping[Witness, float] = MappingProxyType({})
-    objections: tuple[Witness, ...] = ()
+    robot: str
+    record: PoseRecord = PoseRecord()
     is_odometry_missing: bool = False
 
     @property
-    def reason(self) -> Reason | None:
-        """Why the world frame counts as not located, if it is disputed."""
-        code = _REASONS.get(self.status)
-        return None if code is None else because(code, robot=self.culprit)
+    def culprit(self) -> str:
+        """The robot whose fixes or pose have to be checked."""
+        named = (each.culprit for each in self.record.findings if self.status is WorldStatus.FIX_DISPUTED)
+        return next(filter(None, named), self.robot)
 
 
 def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float) -> Testimony:
-    """Return the testimony on the world pose of a robot's segment at ``now`` seconds. The gravest objection decides."""
+    """Return the testimony on the world pose of a robot's segment at ``now`` seconds."""
     if key is None:
         return Testimony(WorldStatus.NO_POSE, robot)
-    tests = team.fix_tests
-    links = tests.links.get(key, LinkSupport())
-    pose = team.world.operator_poses.get(key)
-    ranges = Witness.ANCHORS if tests.is_surveyed else Witness.PEERS
-    walls = team.world.walls.get(key)
-    is_awaited = any(key in state.unconfirmed for state in team.merged)
-    has_wrong_fixes = any(fault.sensor == FIX and fault.robot == robot for fault in team.faults)
-    if key in tests.vouched_for:  # An operator's word counts, unless the ranges object to it.
-        is_doubted = links.object_at(now) and not (pose is not None and pose.is_repeated)
-    else:  # Without any link, nothing will ever be known beyond the saved pose.
-        is_doubted = links.is_measured_at(now)
-    objections = [
-        (key in team.suspects or key in team.excluded, WorldStatus.INCONSISTENT, ranges),
-        (tests.disputes(key), WorldStatus.FIX_DISPUTED, Witness.FIXES),
-        (pose is not None and pose.is_disputed, WorldStatus.POSE_DISPUTED, Witness.OPERATOR),
-        (key in team.world.off_map, WorldStatus.MAP_DISPUTED, Witness.WALLS),
-        (is_awaited and is_doubted, WorldStatus.UNCONFIRMED, ranges if links.object_at(now) else None),
-        (has_wrong_fixes or key in tests.rejected, WorldStatus.USABLE, Witness.FIXES),
-        (walls is not None and walls.is_doubted, WorldStatus.USABLE, Witness.WALLS),
-    ]
-    status = next((status for applies, status, _ in objections if applies), WorldStatus.USABLE)
-    witnesses = dict.fromkeys(witness for applies, _, witness in objections if applies and witness is not None)
-    culprit = tests.objecting[0].key if status is WorldStatus.FIX_DISPUTED and tests.is_world_disputed else key
-    return Testimony(status, culprit.robot, _find_support(team, key, links), tuple(witnesses))
-
-
-def _find_support(team: TeamNow, key: SegmentKey, links: LinkSupport) -> dict[Witness, float]:
-    pose = team.world.operator_poses.get(key)
-    walls = team.world.walls.get(key)
-    stamps = {
-        Witness.FIXES: max((each.stamp for each in team.fix_tests.accepted if each.key == key), default=-inf),
-        Witness.OPERATOR: pose.fix.stamp if pose is not None and not pose.is_disputed else -inf,
-        Witness.ANCHORS: links.anchor_at,
-        Witness.PEERS: links.peer_at,
-        Witness.WALLS: walls.confirmed_at if walls is not None and walls.is_confirmed else -inf,
-    }
-    return {witness: stamp for witness, stamp in stamps.items() if stamp > -inf}
+    unverified = {each for state in team.merged for each in state.unconfirmed}
+    with_faulty_fixes = {fault.robot for fault in team.faults if fault.sensor == FIX}
+    tests = TrackerTests(now, team.fix_tests, team.suspects | team.excluded, unverified, with_faulty_fixes)
+    record = hear_tracker(team.world.records, key, tests)
+    return Testimony(judge(record), robot, record)
 
 
 def conclude_verdict(
@@ -113,9 +94,12 @@ def conclude_verdict(
         status = WorldStatus.NO_HEADING
     is_odometry_to_blame = testimony.is_odometry_missing and status in CAUSED_BY_MISSING_ODOMETRY
     texts = explain_world_status(status, testimony.culprit, is_odometry_missing=is_odometry_to_blame)
+    objections = list_objections(testimony.record)
     if status in _WITHOUT_POSE:
-        return defer(WorldVerdict(status, None, jumps, {}, testimony.objections, *texts), candidates=find_candidates)
-    return WorldVerdict(status, pose, jumps, dict(testimony.support), testimony.objections, *texts)
+        return defer(WorldVerdict(status, None, jumps, {}, objections, *texts), candidates=find_candidates)
+    supporting = (each for each in testimony.record.findings if each.stance is Stance.SUPPORTS)
+    support = {each.witness: each.stamp for each in supporting if each.witness not in objections}
+    return WorldVerdict(status, pose, jumps, support, objections, *texts)
 
 
 def verdict_without_pose(status: WorldStatus, robot: str, jumps: int) -> WorldVerdict:

@@ -16,8 +16,9 @@ from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import add_search_jumps
 from dgorl.estimator.pipeline.steps.calibrate import calibrate, remember_calibration
-from dgorl.estimator.pipeline.steps.check_walls import check_walls, side_with_source
+from dgorl.estimator.pipeline.steps.check_walls import check_walls
 from dgorl.estimator.pipeline.steps.expand import search_and_merge
+from dgorl.estimator.pipeline.steps.judge_poses import find_jumped, renew_records, side_with_source, withdraw_refuted
 from dgorl.estimator.pipeline.steps.judge_tracked import (
     find_given,
     report_discontinuities,
@@ -88,6 +89,8 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         placed = place_on_map(report_members(merged, given), previous, Step.at(merged.applied_to(view), now), failures)
 
     counted = add_search_jumps(report_members(placed, given), followed.tracks, previous, view.given.status)
-    checked = check_walls(counted, step)
-    extend_trace(checked, followed.runs)
-    return continue_tags(checked, followed, step.view)
+    jumped = find_jumped(counted, previous)
+    checked = check_walls(renew_records(counted, jumped, step), jumped, step)
+    concluded = withdraw_refuted(checked)
+    extend_trace(concluded, followed.runs)
+    return continue_tags(concluded, followed, step.view)

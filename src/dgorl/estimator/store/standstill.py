@@ -8,7 +8,7 @@ the motion constraint of Algorithm 1.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from math import floor, hypot, inf
+from math import ceil, floor, hypot, inf
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -69,6 +69,14 @@ def is_stationary(segment: Segment, since: float, until: float) -> bool:
     delta, information = odometry([segment], [first], [last])
     is_near = hypot(*_core.chain(np.zeros(3), delta)[-1, :2].tolist()) <= MOTION.certain_motion_m  # a quick test
     return is_near and count_stationary_steps(delta, information) == last - first
+
+
+def measure_travel(segment: Segment, since: float, now: float) -> float:
+    """Return the length in meters of a robot's path between the keyframes within two times, by its odometry."""
+    last = segment.core.newest(now)
+    first = min(max(segment.core.first, ceil(since * KEYFRAMES_PER_SECOND)), last)
+    delta, _ = odometry([segment], [first], [last])
+    return float(np.hypot(delta[:, 0], delta[:, 1]).sum())
 
 
 def has_stayed_parked(segment: Segment, since: float, now: float) -> bool:

@@ -14,10 +14,11 @@ from typing import NamedTuple
 from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
 from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, Sources
+from dgorl.estimator.integrity.record import PoseRecords
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.walls.record import WallRecord
+from dgorl.estimator.world.walls.path import CheckedPath
 from dgorl.measurements import Fix
 
 
@@ -61,19 +62,6 @@ SCOPES: Mapping[WorldEvidence, Scope] = {
 }
 
 
-class OperatorPose(NamedTuple):
-    """The last pose that an operator has set on a robot. Once it is applied, its timestamp is the time of that."""
-
-    fix: Fix
-    is_repeated: bool = False
-    """Whether the operator has insisted on it by setting it twice."""
-    is_disputed: bool = False
-    """Whether it is held back, because healthy witnesses support the estimate."""
-    travel_m: float = 0.0
-    """How far the robot has driven during that dispute."""
-    has_turned: bool = False
-
-
 @dataclass(frozen=True)
 class WorldFrame:
     """The record of the world frame. Times are in seconds."""
@@ -84,11 +72,10 @@ class WorldFrame:
     """When any world pose was last given up or replaced."""
     ignored_poses: Mapping[str, float] = field(default_factory=dict)
     """The timestamp of each robot's last pose from an operator, if that has had no effect."""
-    operator_poses: Mapping[SegmentKey, OperatorPose] = field(default_factory=dict)
-    walls: Mapping[SegmentKey, WallRecord] = field(default_factory=dict)
-    """What the site map has shown about each robot."""
-    off_map: frozenset[SegmentKey] = frozenset()
-    """The robots whose poses the walls refute, although fixes or anchors support them."""
+    records: PoseRecords = field(default_factory=PoseRecords)
+    """The evidence on each robot's world pose."""
+    paths: Mapping[SegmentKey, CheckedPath] = field(default_factory=dict)
+    """What the test against the walls remembers about each robot."""
     fused_poses: tuple[tuple[SegmentKey, Fix], ...] = ()
     """The poses from an operator that have agreed with the estimate since the previous checkpoint."""
     relocated: frozenset[SegmentKey] = frozenset()
@@ -99,11 +86,6 @@ class WorldFrame:
     def begin_interval(self) -> WorldFrame:
         """Return the record of a checkpoint without the events that led up to it."""
         return replace(self, fused_poses=(), relocated=frozenset(), moved_by=())
-
-    @property
-    def disputed(self) -> set[SegmentKey]:
-        """The robots whose world poses an operator or the walls dispute."""
-        return {key for key, pose in self.operator_poses.items() if pose.is_disputed} | self.off_map
 
     def conclude(self, now: float) -> WorldFrame:
         """Return the record of a checkpoint or an update, in which the relocations have outdated the earlier world."""

@@ -11,6 +11,7 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
 from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
+from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
 from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
 from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
@@ -37,7 +38,8 @@ def read_verdict(report: Report) -> Verdict:
         return report.world_verdict
     status = _RELEASED_STATUSES.get(report.team_frame_status, WorldStatus.USABLE)
     has_wrong_fixes = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
-    testimony = Testimony(status, report.robot, objections=(Witness.FIXES,) if has_wrong_fixes else ())
+    findings = (Finding(Witness.FIXES, Stance.DOUBTS, report.stamp),) if has_wrong_fixes else ()
+    testimony = Testimony(status, report.robot, PoseRecord(findings))
     team_pose = None if report.team_pose is None else report.team_pose.to_team_pose()
     world = estimates_of({WORLD: report.peers[WORLD]})[WORLD] if WORLD in report.peers else None
     return encode_verdict(conclude_verdict(testimony, team_pose, world, team_pose.jumps if team_pose else 0))

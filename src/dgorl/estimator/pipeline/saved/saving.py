@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.estimator.integrity.life_cycle.robots import State
+from dgorl.estimator.integrity.verdicts import select_disputed
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.saved.state import SavedComponent, SavedMember, SavedState, pack
 from dgorl.estimator.sensors.models import TEAM, Learned
@@ -44,7 +45,7 @@ def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> 
     now = track.stamp
     keys = track.component.segments
     current = [k for k, key in enumerate(keys) if track.paths[key].last == now * KEYFRAMES_PER_SECOND]
-    doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
+    doubted = checkpoint.robots.inconsistent | select_disputed(checkpoint.world.records)
     kept = [k for k in current if keys[k] not in doubted]
     poses, covariance = track.graph_state(view)
 

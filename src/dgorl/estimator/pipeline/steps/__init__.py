@@ -10,5 +10,5 @@
 - ``restore_survey`` returns the world frame of surveyed beacons.
 - ``localize_on_map`` runs Monte Carlo localization.
 - ``expand`` runs stages 2 and 3, and ``judge_searched`` reports the robots that do not fit them.
-- ``check_walls`` tests the world poses against the site map.
+- ``judge_poses`` keeps the record of each world pose, to which ``check_walls`` adds the findings of the site map.
 """

@@ -6,7 +6,10 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import inf
 
+from dgorl.estimate import Witness
+from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
+from dgorl.estimator.integrity.verdicts import select_disputed
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.check_walls import select_present
@@ -18,7 +21,7 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import find_track_of, select_in_world
 from dgorl.estimator.world.monte_carlo.clouds import continue_searches
 from dgorl.estimator.world.monte_carlo.placing import place_found
-from dgorl.estimator.world.walls.record import WallRecord
+from dgorl.estimator.world.walls.path import CheckedPath
 
 
 def search_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
@@ -64,7 +67,7 @@ def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     step = replace(step, valid_from=_find_valid_times(checkpoint, step))
     if world is None or not step.valid_from or _is_map_doubted(checkpoint, world):
         return replace(checkpoint, map_searches={})
-    doubted = checkpoint.robots.inconsistent | checkpoint.world.disputed
+    doubted = checkpoint.robots.inconsistent | select_disputed(checkpoint.world.records)
     searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
     tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
     return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
@@ -77,18 +80,18 @@ def _place(checkpoint: Checkpoint, step: Step, held: Set[SegmentKey]) -> Checkpo
 
 def _is_map_doubted(checkpoint: Checkpoint, world: Track) -> bool:
     """Return whether the best witnesses drive through walls: the robots with fixes, or else most located ones."""
-    records = {key: record for key, record in checkpoint.world.walls.items() if key in world.paths}
-    with_fixes = [record for record in records.values() if len(record.trail)]
-    witnesses = with_fixes or list(records.values())
-    return 2 * sum(record.is_doubted for record in witnesses) > len(witnesses)
+    records = checkpoint.world.records
+    located = checkpoint.world.paths.keys() & world.paths.keys()
+    keys = find_sources(records) & located or located
+    return 2 * sum(records[key].is_doubted_by(Witness.WALLS) for key in keys) > len(keys)
 
 
 def _find_valid_times(checkpoint: Checkpoint, step: Step) -> dict[SegmentKey, float]:
     """Return the time in seconds since which the odometry of each robot without a world pose is unbroken."""
     relocalizing = checkpoint.robots.in_state(State.RELOCALIZING)
-    walls = checkpoint.world.walls
+    paths = checkpoint.world.paths
     keys = set(select_present(step)) - select_in_world(checkpoint.tracks)
-    return {key: max(relocalizing.get(key, -inf), walls.get(key, WallRecord()).path_since) for key in sorted(keys)}
+    return {key: max(relocalizing.get(key, -inf), paths.get(key, CheckedPath()).since) for key in sorted(keys)}
 
 
 def _with_excess(checkpoint: Checkpoint, tracks: Sequence[Track]) -> Calibration:

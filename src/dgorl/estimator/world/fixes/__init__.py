@@ -2,7 +2,7 @@
 
 ``alignment`` finds the pose of a component in the world from its fixes, and ``merging`` merges the two. From then on,
 the tracker uses and judges each fix (see ``fix_tests`` and ``steps.settle_disputes``). ``operator_poses`` rules on
-an operator's poses by the healthy sources of ``support``, and ``relocation`` replaces a world pose at once. ``outcome``
+an operator's poses by the record of the estimate, and ``relocation`` replaces a world pose at once. ``outcome``
 applies all these to each second. ``world.frame`` decides which world poses are given up.
 
 Merging. One fix with a heading ties its component to the world at the next whole second. Positions alone are fitted to

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from math import hypot
 from typing import NamedTuple
@@ -11,7 +10,12 @@ import numpy as np
 
 from dgorl import se2
 from dgorl._core import rotate_covariance
+from dgorl.estimate import Witness, WorldStatus
 from dgorl.estimator.events import EventKind, report
+from dgorl.estimator.integrity.independence import Validation, validate
+from dgorl.estimator.integrity.record import Finding, OperatorPose, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.integrity.verdicts import judge
+from dgorl.estimator.integrity.witnesses import hear_track
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.tuning import STORE
@@ -19,22 +23,19 @@ from dgorl.estimator.tracking.initiation.proposals import Admission, Origin
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import body_pose, propagate_fix
 from dgorl.estimator.world.fixes.merging import with_covariance
-from dgorl.estimator.world.fixes.support import find_healthy_sources
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import OperatorPose
-from dgorl.estimator.world.walls.fit import measure_length, trace_back
-from dgorl.estimator.world.walls.record import WallRecord
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
 
 
 class Ruling(NamedTuple):
-    """What becomes of an operator's pose in one second. ``fix`` is the pose to apply."""
+    """What becomes of an operator's ``pose`` in one second. ``fix`` is the pose to apply."""
 
     admission: Admission
+    pose: OperatorPose
     fix: Fix
     spares_peers: bool = False
-    """Whether a healthy source holds the poses of the robot's peers, so that they stay."""
+    """Whether the poses of the robot's peers are validated without it, so that they stay."""
 
 
 class _Comparison(NamedTuple):
@@ -79,22 +80,46 @@ def _leaves_pose(twist: tuple[float, float, float], seconds: float) -> bool:
     return hypot(vx, vy) * seconds > FIXES.unseen_travel_m or abs(omega) * seconds > FIXES.unseen_turn_rad
 
 
-def is_repetition(earlier: OperatorPose | None, fix: Fix) -> bool:
+def note_pose(record: PoseRecord, fix: Fix) -> PoseRecord:
+    """Return a record with a new pose from an operator, which contradicts the estimate until it is ruled on."""
+    pose = OperatorPose(fix, _is_repetition(record.operator, fix))
+    return record.without(Witness.OPERATOR).adding(Finding(Witness.OPERATOR, Stance.REFUTES, fix.stamp, pose=pose))
+
+
+def note_ruling(record: PoseRecord, ruling: Ruling) -> PoseRecord:
+    """Return a record after the ruling on an operator's pose."""
+    rest = record.without(Witness.OPERATOR)
+    if ruling.admission is Admission.DISMISSED:
+        return rest
+    if ruling.admission is Admission.DISPUTED:
+        assert record.operator is not None
+        return rest.adding(record.operator._replace(pose=ruling.pose))
+    return rest.adding(Finding(Witness.OPERATOR, Stance.SUPPORTS, ruling.pose.fix.stamp, pose=ruling.pose))
+
+
+def _is_repetition(earlier: Finding | None, fix: Fix) -> bool:
     """Return whether an operator insists, by setting about the same pose again."""
-    if earlier is None or not (earlier.is_disputed or fix.stamp - earlier.fix.stamp <= FIXES.ignored_until_s):
+    if earlier is None or earlier.pose is None:
         return False
-    return _Comparison(*body_pose(earlier.fix, 0.0), *body_pose(fix, 0.0)).chi_square <= FIXES.repeating_chi_square
+    if earlier.stance is Stance.SUPPORTS and fix.stamp - earlier.stamp > FIXES.ignored_until_s:
+        return False
+    compared = _Comparison(*body_pose(earlier.pose.fix, 0.0), *body_pose(fix, 0.0))
+    return compared.chi_square <= FIXES.repeating_chi_square
 
 
-def rule_on_pose(
-    step: Step, world: Track, key: SegmentKey, pose: OperatorPose, walls: Mapping[SegmentKey, WallRecord]
-) -> Ruling:
-    """Return what a new pose does to a robot of the track that has the world frame, at the time of ``step``."""
+def rule_on_pose(step: Step, world: Track | None, key: SegmentKey, records: PoseRecords) -> Ruling:
+    """Return what a robot's new pose does. ``world`` is the track that has its estimate at the time of ``step``."""
+    pose = _pose_of(records[key])
+    if world is None:
+        return Ruling(Admission.REPLACES, pose, pose.fix)
+    records = hear_track(records, world)
     fix = pose.fix
     numbers = {}
     admission = Admission.REPLACES
-    witnesses = _Witnesses.of(step, world, key, walls, fix)
-    if _has_sound_world_pose(world, key):
+    validation = validate(records, key, is_surveyed=world.fix_tests.is_surveyed)
+    if judge(records[key].without(Witness.OPERATOR)) is WorldStatus.USABLE and not _is_only_attempt(
+        world, key, records
+    ):
         compared = _compare(step, world, key, fix)
         if compared.has_heading:
             numbers = {"chi_square": compared.chi_square, "limit": FIXES.agreeing_chi_square}
@@ -103,68 +128,49 @@ def rule_on_pose(
         elif not compared.has_heading and (completed := _keep_position(compared, fix, step.now)) is not None:
             admission = Admission.GIVES_HEADING
             fix = completed
-        elif witnesses.support_estimate and not pose.is_repeated:
+        elif validation.of_pose and not pose.is_repeated:
             admission = Admission.DISPUTED
     report(EventKind.ADMISSION, [key], Origin.OPERATOR, admission, **numbers)
-    return Ruling(admission, fix, witnesses.hold_peers)
+    return Ruling(admission, pose, fix, validation.of_peers)
 
 
-def settle_dispute(
-    step: Step, world: Track | None, key: SegmentKey, pose: OperatorPose, walls: Mapping[SegmentKey, WallRecord]
-) -> Ruling:
-    """Return what becomes of a disputed pose. ``world`` is the track with the world frame at the time of ``step``."""
-    witnesses = _Witnesses(False, False, False)
-    if world is not None and key in world.paths:
-        witnesses = _Witnesses.of(step, world, key, walls, pose.fix)
+def settle_dispute(step: Step, world: Track | None, key: SegmentKey, records: PoseRecords) -> Ruling:
+    """Return what becomes of a disputed pose. ``world`` is the track that has the estimate at the time of ``step``."""
+    disputed = records[key].operator
+    assert disputed is not None
+    segment = step.segments[key]
+    travel_m = records.travel_since(disputed, segment, step.now)
+    pose = _pose_of(records[key])
+    if abs(segment.core.last_twist(step.now)[2]) > FIXES.unseen_turn_rad:
+        pose = pose._replace(has_turned=True)
+    validation = Validation()
+    if world is not None:
+        validation = validate(hear_track(records, world), key, is_surveyed=world.fix_tests.is_surveyed)
     # A witness that fails only later says nothing for the pose that it has contradicted.
-    has_estimate = world is not None and key in world.paths and key not in world.suspects
-    is_opposed = has_estimate and witnesses.are_healthy
+    has_estimate = world is not None and key not in world.suspects
+    is_opposed = has_estimate and validation.of_frame and not validation.of_pose
     admission = Admission.DISPUTED
-    if not has_estimate and pose.travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
+    if not has_estimate and travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
         admission = Admission.REPLACES
-    elif pose.travel_m > FIXES.settling_travel_m and (witnesses.support_estimate or not is_opposed):
+        pose = OperatorPose(replace(pose.fix, stamp=step.now))
+    elif travel_m > FIXES.settling_travel_m and not is_opposed:
         admission = Admission.DISMISSED
     if admission is not Admission.DISPUTED:
-        report(EventKind.ADMISSION, [key], Origin.OPERATOR, admission, lasted_s=step.now - pose.fix.stamp)
-    return Ruling(admission, replace(pose.fix, stamp=step.now), witnesses.hold_peers)
+        report(EventKind.ADMISSION, [key], Origin.OPERATOR, admission, lasted_s=step.now - disputed.stamp)
+    return Ruling(admission, pose, pose.fix, validation.of_peers)
 
 
-def add_travel(step: Step, key: SegmentKey, pose: OperatorPose) -> OperatorPose:
-    """Return a disputed pose with the motion of the last second."""
-    segment = step.segments[key]
-    distance_m = measure_length(trace_back(segment, step.now - 1.0, step.now))
-    has_turned = abs(segment.core.last_twist(step.now)[2]) > FIXES.unseen_turn_rad
-    return pose._replace(travel_m=pose.travel_m + distance_m, has_turned=pose.has_turned or has_turned)
+def _pose_of(record: PoseRecord) -> OperatorPose:
+    assert record.operator is not None
+    assert record.operator.pose is not None
+    return record.operator.pose
 
 
-class _Witnesses(NamedTuple):
-    """What the healthy sources and the surveyed beacons say about one robot and its team."""
-
-    are_healthy: bool
-    support_estimate: bool
-    hold_peers: bool
-
-    @classmethod
-    def of(
-        cls, step: Step, world: Track, key: SegmentKey, walls: Mapping[SegmentKey, WallRecord], pose: Fix
-    ) -> _Witnesses:
-        sources = find_healthy_sources(step, world, walls, pose)
-        links = world.fix_tests.links[key]
-        if key in sources:  # A carried robot's localizer may not notice that, but the ranges do.
-            is_refuted = links.object_at(step.now)
-            return cls(True, not is_refuted, is_refuted or len(sources) > 1)
-        are_healthy = bool(sources) or world.fix_tests.is_surveyed
-        return cls(are_healthy, are_healthy and links.is_agreed, are_healthy)
-
-
-def _has_sound_world_pose(track: Track, key: SegmentKey) -> bool:
-    """Return whether a robot has a world pose that is neither in doubt, nor only an operator's earlier attempt."""
+def _is_only_attempt(track: Track, key: SegmentKey, records: PoseRecords) -> bool:
+    """Return whether nothing has tested a robot's pose since a fix, a restart or an operator has given it."""
     tests = track.fix_tests
-    if key in track.suspects or tests.disputes(key):
-        return False
-    if key in tests.by_operator and not tests.pose_origins[key].has_moved and not tests.accepted:
-        return False
-    return key not in track.unconfirmed - tests.vouched_for
+    is_operators = key in tests.by_operator and not tests.pose_origins[key].has_moved and not tests.accepted
+    return is_operators or records[key].is_unverified
 
 
 def _compare(step: Step, track: Track, key: SegmentKey, fix: Fix) -> _Comparison:

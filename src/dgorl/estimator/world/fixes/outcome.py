@@ -8,8 +8,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from dgorl.errors import Undetermined
+from dgorl.estimate import Witness
 from dgorl.estimator.events import Event
 from dgorl.estimator.integrity.life_cycle.robots import Robots, State
+from dgorl.estimator.integrity.record import PoseRecords, Stance
 from dgorl.estimator.optimization.graph.component import Link, Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
@@ -20,15 +22,15 @@ from dgorl.estimator.world.fixes.alignment import link_to_world
 from dgorl.estimator.world.fixes.merging import merge_by_fixes
 from dgorl.estimator.world.fixes.operator_poses import (
     Ruling,
-    add_travel,
     find_operator_pose,
-    is_repetition,
+    note_pose,
+    note_ruling,
     rule_on_pose,
     settle_dispute,
 )
 from dgorl.estimator.world.fixes.relocation import find_correction, relocate
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import OperatorPose, WorldFrame, WorldPoses, find_track_of, select_in_world
+from dgorl.estimator.world.frame import WorldFrame, WorldPoses, find_track_of, select_in_world
 from dgorl.measurements import WORLD, Fix
 from dgorl.sensing.faults import SensorFault, disputed_pose, ignored_pose
 
@@ -81,7 +83,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
     with_fixes = [key for key in current if key.robot in view.fixes]
     new = {key: fix for key in with_fixes if (fix := find_operator_pose(step, key))}
-    poses, rulings = _rule_on_poses(second, before, new, current)
+    records, rulings = _rule_on_poses(second, before, new, current)
 
     tracks, fused = _fuse_agreeing(second, before.tracks, rulings)
     found = WorldPoses(tracks, before.coasting)
@@ -102,18 +104,19 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, second.follow)
 
     ignored = {**before.world.ignored_poses, **_find_operator_stamps(view, now)}
-    for key in (key for key in new if key in effective or poses[key].is_disputed):
+    for key in (key for key in new if key in effective or rulings[key].admission is Admission.DISPUTED):
         ignored.pop(key.robot, None)
+    entered = select_in_world(tracks) - select_in_world(before.tracks)
+    jumped = entered | found.relocated | effective
     world = replace(
         before.world,
         ignored_poses=ignored,
-        operator_poses=poses,
+        records=records.updated({key: records[key].without(Witness.WALLS) for key in jumped}),
         fused_poses=(*before.world.fused_poses, *fused.items()),
         relocated=before.world.relocated | found.relocated,
     )
-    entered = select_in_world(tracks) - select_in_world(before.tracks)
     jumps = Counter(before.jumps)
-    jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in entered | found.relocated | effective)
+    jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in jumped)
     for run in (run for track, run in second.runs.items() if track not in tracks):
         jumps.update(run.jumps)
     return FixOutcome(tracks, found.coasting, world, jumps)
@@ -121,39 +124,26 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
 
 def _rule_on_poses(
     second: _Second, before: FixOutcome, new: Mapping[SegmentKey, Fix], current: Sequence[SegmentKey]
-) -> tuple[dict[SegmentKey, OperatorPose], dict[SegmentKey, Ruling]]:
-    """Return the record of each robot's last pose from an operator, and the rulings on the new and disputed ones."""
+) -> tuple[PoseRecords, dict[SegmentKey, Ruling]]:
+    """Return the records with the ``new`` poses of an operator, and the rulings on these and on the disputed ones."""
     step = second.step
-    walls = before.world.walls
-    poses = {key: pose for key, pose in before.world.operator_poses.items() if _is_present(step, key)}
-    waiting = [key for key in current if key not in new and key in poses and poses[key].is_disputed]
+    records = before.world.records
+    waiting = [key for key in current if key not in new and records[key].is_doubted_by(Witness.OPERATOR)]
     if not new and not waiting:
-        return poses, {}
+        return records, {}
+    records = records.updated({key: note_pose(records[key], fix) for key, fix in new.items()})
     started = find_track_of(before.tracks, WORLD_KEY)
     world = None
     with suppress(Undetermined):  # The poses then replace the estimate, which reports a further failure.
         world = started and second.follow(started)
+    located = set() if world is None else world.paths.keys()
     rulings = {}
     for key, fix in new.items():
-        poses[key] = OperatorPose(fix, is_repetition(poses.get(key), fix))
-        rulings[key] = Ruling(Admission.REPLACES, fix)
-        if started is not None and world is not None and key in world.paths and started.stamp < fix.stamp:
-            rulings[key] = rule_on_pose(step, world, key, poses[key], walls)
-        poses[key] = poses[key]._replace(is_disputed=rulings[key].admission is Admission.DISPUTED)
+        was_located = started is not None and started.stamp < fix.stamp and key in located
+        rulings[key] = rule_on_pose(step, world if was_located else None, key, records)
     for key in waiting:
-        poses[key] = add_travel(step, key, poses[key])
-        rulings[key] = settle_dispute(step, world, key, poses[key], walls)
-        if rulings[key].admission is Admission.REPLACES:
-            poses[key] = OperatorPose(rulings[key].fix)
-        elif rulings[key].admission is Admission.DISMISSED:
-            del poses[key]
-    return poses, rulings
-
-
-def _is_present(step: Step, key: SegmentKey) -> bool:
-    """Return whether a segment is its robot's newest, and has not ended long ago."""
-    segment = step.view.segment_at(key.robot, step.now)
-    return segment is not None and segment.key == key and segment.end >= step.view.horizon(step.now)
+        rulings[key] = settle_dispute(step, world if key in located else None, key, records)
+    return records.updated({key: note_ruling(records[key], each) for key, each in rulings.items()}), rulings
 
 
 def _fuse_agreeing(
@@ -179,5 +169,6 @@ def find_ignored_poses(world: WorldFrame, members: Set[str] | None, now: float) 
         for robot, stamp in sorted(world.ignored_poses.items())
         if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
     ]
-    disputed = (each.fix for _, each in sorted(world.operator_poses.items()) if each.is_disputed)
-    return [*ignored, *(disputed_pose(fix.robot, fix.stamp) for fix in disputed)]
+    set_poses = ((key.robot, record.operator) for key, record in sorted(world.records.records.items()))
+    disputed = [disputed_pose(robot, each.stamp) for robot, each in set_poses if each and each.stance is Stance.REFUTES]
+    return [*ignored, *disputed]

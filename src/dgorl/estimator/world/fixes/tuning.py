@@ -23,8 +23,6 @@ class FixTuning:
     """An operator's pose agrees with the estimate up to this squared Mahalanobis distance, as 99 % of right ones do."""
     repeating_chi_square: float = 3.0
     """An operator's pose repeats the previous one up to this distance, which is 1.2 m or 0.6 rad for those of RViz."""
-    following_lead_s: float = 1.0
-    """A localizer dates its answer to an operator's pose by its last scan, which can be this much older."""
     settling_travel_m: float = 2.0
     """If the ranges still support the estimate after this travel, they have confirmed its heading too."""
     unseen_travel_m: float = 0.3

@@ -81,7 +81,7 @@ def find_fitting_shift(site_map: OccupancyMap, points: Points) -> complex | None
         return None
     clearances = [_measure_clearances(site_map, shift + points).min() for shift in shifts[:1000]]
     # A robot needs no more room than this, so the smallest of such shifts is the likeliest.
-    return complex(shifts[np.minimum(clearances, WALLS.contact_size_m / 3).argmax()])
+    return complex(shifts[np.minimum(clearances, WALLS.crossing_size_m / 3).argmax()])
 
 
 def _fill_square(half_side: float, steps: int) -> Points:

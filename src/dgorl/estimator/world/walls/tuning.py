@@ -10,7 +10,7 @@ class WallTuning:
     """Values that are the same for every team."""
 
     path_m: float = 8.0
-    """This much of a path is laid at its pose. Contacts add up over the checkpoints, so more gains nothing."""
+    """This much of a path is laid at its pose. Crossings add up over the checkpoints, so more gains nothing."""
     path_s: float = 30.0
     """The path is no older than this, as is the data by which the search finds a pose."""
     spacing_m: float = 0.1
@@ -24,18 +24,13 @@ class WallTuning:
     largest_sigma_m: float = 0.6
     largest_sigma_rad: float = 0.2
     """A less certain pose is not tested, because nearly any path would fit within its tolerance."""
-    contact_size_m: float = 1.5
-    """Touching points within this distance are one contact, as with one removed pallet or one opened door."""
-    memory_m: float = 45.0
-    """A contact counts until the robot has driven this far."""
-    doubting_contacts: int = 2
-    refuting_contacts: int = 3
-    """With so many contacts, the walls confirm no pose of the team, and then they refute that of this robot."""
+    crossing_size_m: float = 1.5
+    """Touching points within this distance are one wall crossing, as with one removed pallet or one opened door."""
     rival_shifts_m: tuple[float, ...] = (1.0, 2.0, 3.0)
     confirming_share: float = 0.5
-    """The walls confirm a path that fits, if this share of its copies at those distances does not."""
+    """The walls support a path that fits, if this share of its copies at those distances does not."""
     least_confirmed_m: float = 3.0
-    """A shorter path confirms nothing, because it fits into any room."""
+    """A shorter path supports nothing, because it fits into any room."""
     largest_map_shift_m: float = 4.0
     """The shift that reconciles a robot's fixes with the map is searched up to this distance along each axis."""
 

@@ -1,0 +1,77 @@
+"""Turns the tracker's tests of the fixes and the ranges into findings. The tracker renews them at every update."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Set
+from typing import NamedTuple
+
+from dgorl.estimate import Witness
+from dgorl.estimator.integrity.independence import follows_operator
+from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.tracking.fix_tests import FixTests, LinkSupport
+from dgorl.estimator.tracking.track import Track
+
+_UNMEASURED = LinkSupport()
+
+
+class TrackerTests(NamedTuple):
+    """What the tracker has found by ``now`` seconds."""
+
+    now: float
+    fixes: FixTests
+    inconsistent: Set[SegmentKey]
+    """The robots whose odometry the ranges contradict."""
+    unverified: Set[SegmentKey]
+    """The robots whose poses rest on a fix or on a restart alone."""
+    with_faulty_fixes: Set[str] = frozenset()
+
+
+def hear_track(records: PoseRecords, track: Track) -> PoseRecords:
+    """Return the records with the tracker's findings on all members of a track."""
+    tests = TrackerTests(track.stamp, track.fix_tests, track.suspects, track.unconfirmed)
+    return records.updated({key: hear_tracker(records, key, tests) for key in track.component.segments})
+
+
+def hear_tracker(records: PoseRecords, key: SegmentKey, tests: TrackerTests) -> PoseRecord:
+    """Return a robot's record with the tracker's newest findings in place of its earlier ones."""
+    lasting = records[key].by(Witness.OPERATOR, Witness.WALLS)
+    findings = (*lasting, *_hear_fixes(records, key, tests), *_hear_ranges(records[key], key, tests))
+    return PoseRecord(findings, key in tests.unverified and key not in tests.fixes.vouched_for)
+
+
+def _hear_fixes(records: PoseRecords, key: SegmentKey, tests: TrackerTests) -> Iterator[Finding]:
+    fixes = tests.fixes
+    rejected = fixes.rejected.get(key)
+    if rejected is not None and follows_operator(rejected, records[key]):
+        yield Finding(Witness.FIXES, Stance.SUPPORTS, rejected.wrong_since)
+        return
+    stamps = [each.stamp for each in fixes.accepted if each.key == key]
+    if stamps and max(stamps) > records.stamp:
+        yield Finding(Witness.FIXES, Stance.SUPPORTS, max(stamps))
+    elif stamps:  # The record has had that fix since its checkpoint, unless it has expired.
+        yield from (each for each in records[key].by(Witness.FIXES) if each.stance is Stance.SUPPORTS)
+    if fixes.is_world_disputed:
+        yield Finding(Witness.FIXES, Stance.REFUTES_FRAME, tests.now, culprit=fixes.objecting[0].key.robot)
+    elif key in fixes.unsupported:
+        yield Finding(Witness.FIXES, Stance.REFUTES, tests.now)
+    elif rejected is not None or key.robot in tests.with_faulty_fixes:
+        yield Finding(Witness.FIXES, Stance.DOUBTS, tests.now)
+
+
+def _hear_ranges(record: PoseRecord, key: SegmentKey, tests: TrackerTests) -> Iterator[Finding]:
+    links = tests.fixes.links.get(key, _UNMEASURED)
+    witness = Witness.ANCHORS if tests.fixes.is_surveyed else Witness.PEERS
+    if key in tests.inconsistent:
+        yield Finding(witness, Stance.REFUTES, tests.now)
+    elif links.is_agreed:
+        for each, stamp in ((Witness.ANCHORS, links.anchor_at), (Witness.PEERS, links.peer_at)):
+            if tests.now - stamp <= STATISTICS.filter.fix_pause_s:
+                yield Finding(each, Stance.SUPPORTS, stamp)
+    elif links.is_measured_at(tests.now):
+        # Links that do not fit may only be blocked. That weighs more against a pose that they have never fitted.
+        pose = record.operator.pose if record.operator else None
+        is_insisted = key in tests.fixes.vouched_for and pose is not None and pose.is_repeated
+        is_new = key in tests.unverified and not is_insisted
+        yield Finding(witness, Stance.DOUBTS if is_new else Stance.QUESTIONS, tests.now)
