@@ -90,8 +90,8 @@ def test_only_a_merge_that_was_never_proven_is_overturned():
     merged = transition(5.0, Evidence.ADMITTED, State.ON_TRIAL)
     contradicted = transition(50.0, Evidence.CONTRADICTED, State.SEARCHED)
     assert not find_overturned([merged, transition(40.0, Evidence.PASSED, State.PROVEN), contradicted])
-    ((what, _),) = describe_overturned(find_overturned([merged, contradicted]))
-    assert what == "the merge of r2, r3 at t = 5.0 s was overturned at t = 50.0 s"
+    (finding,) = describe_overturned(find_overturned([merged, contradicted]))
+    assert finding.what == "the merge of r2, r3 at t = 5.0 s was overturned at t = 50.0 s"
 
 
 def test_a_stall_in_an_overturned_merge_is_withdrawn():

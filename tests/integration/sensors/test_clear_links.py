@@ -16,11 +16,11 @@ from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.cli.main import main
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.beacons import check_beacons
-from dgorl.diagnostics.findings import Level
 from dgorl.estimate import LearnedParameter
 from dgorl.evaluation.clear_links import with_clear_biases
 from dgorl.evaluation.sensors import as_rows, suggest_settings
 from dgorl.evaluation.stalls import list_stalls
+from dgorl.findings import Level
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
 from dgorl.replay import replay

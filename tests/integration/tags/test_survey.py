@@ -14,7 +14,7 @@ from dgorl import WORLD, Bearing, Configuration, Localizer, Odometry, Range, Ran
 from dgorl.cli.main import main
 from dgorl.configuration import merge
 from dgorl.diagnostics.anchors import check_anchors
-from dgorl.diagnostics.findings import Level
+from dgorl.findings import Level
 from dgorl.logs.log import Log
 
 SITE = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 1.0, 2.4), "a3": (10.0, 9.0, 2.0), "a4": (-1.0, 6.0, 2.4)}

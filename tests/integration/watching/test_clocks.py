@@ -6,7 +6,7 @@ from math import inf
 
 import pytest
 
-from dgorl.diagnostics.findings import Level
+from dgorl.findings import Level
 from dgorl.live.transport.faults import Faults
 from tests.support.live.watched_team import ROBOTS, started
 from tests.support.sweeps import slow

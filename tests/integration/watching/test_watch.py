@@ -10,8 +10,8 @@ import pytest
 from rich.console import Console
 
 from dgorl.cli.watch_table import tables
-from dgorl.diagnostics.findings import Level
 from dgorl.diagnostics.team import Heard, diagnosis, probe_endpoint
+from dgorl.findings import Level
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.transport.faults import Faults
 from dgorl.live.transport.network import Network

@@ -45,5 +45,5 @@ def test_an_accident_changes_only_the_steps_that_it_covers_or_borders_on(has_gyr
 def test_stalls_are_joined_and_short_ones_are_not_listed():
     listed = list_stalls({"r2": [(9.0, 12.0), (5.0, 8.0), (6.0, 7.0), (30.0, 31.0)], "r1": [(3.0, 4.0)]})
     assert listed == {"r2": [[5.0, 12.0]]}
-    ((what, _),) = describe_stalls({"r2": [(10.0 * k, 10.0 * k + 3) for k in range(7)]})
-    assert "from t = 40.0 to 43.0 s, and 2 more times" in what
+    (finding,) = describe_stalls({"r2": [(10.0 * k, 10.0 * k + 3) for k in range(7)]})
+    assert "from t = 40.0 to 43.0 s, and 2 more times" in finding.what

@@ -63,7 +63,7 @@ def _find_ranged(step: Step, component: Component, key: SegmentKey) -> list[Segm
 
 def _measure_travel(component: Component, keys: Iterable[SegmentKey]) -> float:
     """Return how far some members have traveled together, in meters."""
-    return sum(measure_length(component.sequences[key].poses @ (1, 1j, 0)) for key in keys)
+    return sum(measure_length(np.asarray(component.sequences[key].poses @ (1, 1j, 0))) for key in keys)
 
 
 def _may_be_blocked(step: Step, component: Component, search: MapSearch, key: SegmentKey, peer: SegmentKey) -> bool:
