@@ -54,18 +54,18 @@ FAULTS: Mapping[str, Callable[[Scenario], Log]] = {
 
 
 def measure(options: Options) -> str:
-    """Return the scores after the onset of each fault, separately for the affected and the healthy pairs."""
+    """Return the scores after the onset of each fault, separately for the affected and the sound pairs."""
     seeds, rows = options.seed_range(SEEDS), []
     scenarios = [options.scenario(TEAM, seed) for seed in seeds]
     onset = ONSET * scenarios[0].duration
     for title, make_log in FAULTS.items():
         pairs = [pair for scenario in scenarios for pair in run(make_log(scenario), "known").between_robots()]
         affected = [pair for pair in pairs if ROBOT in (pair.ego, pair.peer)]
-        healthy = [pair for pair in pairs if ROBOT not in (pair.ego, pair.peer)]
+        sound = [pair for pair in pairs if ROBOT not in (pair.ego, pair.peer)]
         times = zip(*(reaction_times(pair, onset) for pair in affected), strict=True)
         reaction = ["–", "–"] if make_log is simulate else [median_time(column) for column in times]
         rows.append([title, f"with {ROBOT}", *score(affected, onset).cells(), *reaction])
-        rows.append([title, "others", *score(healthy, onset).cells(), "–", "–"])
+        rows.append([title, "others", *score(sound, onset).cells(), "–", "–"])
     header = ("Fault", "Pairs", *SCORE_COLUMNS, "Detected (s)", "Relocalized (s)")
     return f"{table(header, rows)}\n\n{describe_seeds(seeds)}"
 

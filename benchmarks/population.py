@@ -1,4 +1,4 @@
-"""A population of random teams with healthy sensors, which shows the failures that are too rare for fixed scenarios."""
+"""A population of random teams whose sensors are sound. It shows the failures that are too rare for fixed scenarios."""
 
 from __future__ import annotations
 

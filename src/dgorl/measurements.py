@@ -332,9 +332,9 @@ class Fix:
 
     A fix up to 10 s before the robot's odometry begins is its initial pose.
 
-    A pose that is set ``by_operator`` needs a heading. It is fused if it agrees with the estimate. If healthy fixes or
-    anchors contradict it, it is held back, and the robot's verdict is ``pose_disputed``. Any other such pose replaces
-    the estimate.
+    A pose that is set ``by_operator`` needs a heading. It is fused if it agrees with the estimate. If it contradicts a
+    validated estimate, it is held back, and the robot's verdict is ``pose_disputed``. Any other such pose replaces the
+    estimate.
     """
 
     robot: str

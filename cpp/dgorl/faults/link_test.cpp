@@ -120,10 +120,10 @@ void LinkTest::judge(const Innovation& v, double dt) {
   // The excess of a blocked range can drift too, the more often the more obstacles there are. That of a
   // reflection drifts like a fault, because its signal arrives from another direction.
   const auto evidence = [&](double direct, double power) {
-    const double healthy = log_sum(std::log1p(-v.detour_share) + direct, detour);
-    const double most = std::min(is_blocked() ? -power * std::log(v.nlos_share) : INFINITY, healthy - detour);
-    return drifting > 0.0 ? std::max(faulty - healthy, 0.0) + std::min(drifting + strain, most)
-                          : faulty - healthy;
+    const double sound = log_sum(std::log1p(-v.detour_share) + direct, detour);
+    const double most = std::min(is_blocked() ? -power * std::log(v.nlos_share) : INFINITY, sound - detour);
+    return drifting > 0.0 ? std::max(faulty - sound, 0.0) + std::min(drifting + strain, most)
+                          : faulty - sound;
   };
   if (evidence(in_open, 1.0) <= 0.0)
     failures = 0.0;

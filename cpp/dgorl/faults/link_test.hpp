@@ -40,7 +40,7 @@ struct LinkTest {
   double drift = 0.0, drift_variance = 0.0;
   double strain = 0.0;  // the evidence for a fault that earlier drift has accumulated
   double nlos_log_odds = -1.0;
-  // The log likelihood ratio of a faulty robot against a healthy one that is in the open, or behind an
+  // The log likelihood ratio of a faulty robot against a sound one that is in the open, or behind an
   // obstacle.
   double fault_in_open = 0.0, fault_behind_obstacle = 0.0;
   double failing_since = 0.0, failures = 0.0;  // the current run of measurements that suggest a fault

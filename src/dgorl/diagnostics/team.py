@@ -68,7 +68,7 @@ ADVICE = {
     "bad line": "the agent refuses lines of its sensors, for their format or their time; its log gives the reason",
     "journal": "its journal cannot be written; its log gives the reason",
 }
-"""Advice for each reason for rejecting a message that never occurs in a healthy team.
+"""Advice for each reason for rejecting a message that never occurs in a sound team.
 
 Others are normal on lossy links.
 """

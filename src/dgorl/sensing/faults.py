@@ -123,7 +123,7 @@ def ignored_pose(robot: str, stamp: float, wait_s: float) -> SensorFault:
 
 
 def disputed_pose(robot: str, stamp: float) -> SensorFault:
-    """Return the fault of the pose that an operator has set at ``stamp`` seconds, against healthy witnesses."""
+    """Return the fault of the pose that an operator has set at ``stamp`` seconds, against a validated pose."""
     action = "it is held back, and the robot must not drive"
     return SensorFault(robot, OPERATOR_POSE, stamp, DISPUTED, action, SETTLE_DISPUTE, Code.POSE_DISPUTED)
 

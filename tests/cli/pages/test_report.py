@@ -243,7 +243,7 @@ def test_sensor_faults_are_listed(unusual: Page) -> None:
 @pytest.mark.slow
 def test_the_demo_shows_its_racks_and_every_candidate(browser: Browser, dgorl: Dgorl, tmp_path: Path) -> None:
     done = dgorl("demo", "--out", tmp_path)
-    assert "stuck" not in done.stdout, "all robots of the demo are healthy"
+    assert "stuck" not in done.stdout, "all robots of the demo are sound"
     with opened(browser, (tmp_path / "report.html").as_uri()) as page:
         assert ready(page).evaluate("report.map.obstacles.source.data.left.length") == 4
         assert "rack" in text(page, "#map-legend")

@@ -31,7 +31,7 @@ def test_a_team_is_misled_while_any_of_its_pairs_is_wrong() -> None:
     assert (summary.longest_misled_s, summary.largest_wrong_m) == (2.0, 7.0)
 
 
-def test_a_team_depends_only_on_its_number_and_has_healthy_sensors() -> None:
+def test_a_team_depends_only_on_its_number_and_its_sensors_are_sound() -> None:
     teams = [draw_team(number) for number in range(300)]
     assert teams[::-1] == [draw_team(number) for number in reversed(range(300))]
     assert {team.scenario.robots for team in teams} == set(range(2, 9))

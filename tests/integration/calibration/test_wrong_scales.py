@@ -60,7 +60,7 @@ def test_a_clearly_wrong_scale_gets_an_entry_instead_of_a_note_on_obstacles(
 
 
 @pytest.mark.long
-def test_healthy_teams_get_no_advice():
+def test_sound_teams_get_no_advice():
     assert not any(advised_devices(with_scales(seed=seed)) for seed in range(3))
 
 

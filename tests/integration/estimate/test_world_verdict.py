@@ -66,7 +66,7 @@ def test_a_usable_pose_names_its_witnesses():
     assert team["r3"].world_verdict.support.keys() == {Witness.PEERS}
 
 
-def test_a_pose_against_healthy_sources_is_held_back():
+def test_a_pose_against_a_validated_one_is_held_back():
     log = with_two_sources()
     estimates, _ = follow(adding(log, click(log, "r3", 17.0, WRONG)), period=1.0)
     assert statuses(estimates, "r3", 10) == [WorldStatus.USABLE, WorldStatus.POSE_DISPUTED]

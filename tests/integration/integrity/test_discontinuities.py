@@ -103,14 +103,14 @@ def kidnapped_r3(request):
     return log, estimates_of(log, update_times(1.0, 110.0, since=40.0))
 
 
-def healthy_peers(estimates, since, until):
+def sound_peers(estimates, since, until):
     """Return (estimate, peer) for r2 and r4, which are not kidnapped, between the two times."""
     return [(e, peer) for e in estimates for peer in ("r2", "r4") if since <= e.stamp <= until]
 
 
 def test_other_peers_are_correct_once_the_kidnapped_robot_is_excluded(kidnapped_r3):
     log, estimates = kidnapped_r3
-    for e, peer in [*healthy_peers(estimates, 0.0, KIDNAPPED_AT), *healthy_peers(estimates, EXCLUDED_AT, 110.0)]:
+    for e, peer in [*sound_peers(estimates, 0.0, KIDNAPPED_AT), *sound_peers(estimates, EXCLUDED_AT, 110.0)]:
         assert e[peer].status in LOCATED
         assert is_within_sigmas(log, e, peer), (e.stamp, peer)
     assert estimates[-1]["r3"].status in LOCATED
@@ -119,7 +119,7 @@ def test_other_peers_are_correct_once_the_kidnapped_robot_is_excluded(kidnapped_
 
 def test_other_peers_are_not_confidently_wrong_while_a_robot_is_suspected(kidnapped_r3):
     log, estimates = kidnapped_r3
-    for e, peer in healthy_peers(estimates, KIDNAPPED_AT + 6.0, EXCLUDED_AT):
+    for e, peer in sound_peers(estimates, KIDNAPPED_AT + 6.0, EXCLUDED_AT):
         assert e[peer].status not in LOCATED or is_within_sigmas(log, e, peer), (e.stamp, peer)
 
 

@@ -147,14 +147,14 @@ def test_the_report_shows_a_stall():
 
 
 @pytest.mark.long
-def test_the_doctor_names_a_stall_and_none_in_a_healthy_team():
+def test_the_doctor_names_a_stall_and_none_in_a_sound_team():
     log = simulate(replace(TEAM, steps=120, stall="r2@42:10"))
     (finding,) = check_incidents(log, log.settings())
     words = finding.what.split()
     assert words[:3] == ["r2", "was", "stalled"]
     assert [float(words[6]), float(words[8])] == pytest.approx([42.0, 52.0], abs=2.0)
-    healthy = simulate(replace(TEAM, steps=120, stall=None))
-    assert not list(check_incidents(healthy, healthy.settings()))
+    sound = simulate(replace(TEAM, steps=120, stall=None))
+    assert not list(check_incidents(sound, sound.settings()))
 
 
 @pytest.mark.long
@@ -197,7 +197,7 @@ def test_an_offset_of_the_speed_at_rest_gives_no_heading():
 
 
 @pytest.mark.long
-def test_a_team_whose_own_data_misfit_admits_a_healthy_newcomer():
+def test_a_team_whose_own_data_misfit_admits_a_sound_newcomer():
     scenario = Scenario(
         robots=4, area=12.0, steps=350, period=0.2, route="warehouse", speed=0.7, sensors=("range",), range_sigma=0.03
     )

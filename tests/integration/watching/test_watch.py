@@ -20,7 +20,7 @@ from tests.support.live.memory import MemoryTransport
 from tests.support.live.watched_team import ROBOTS, WatchedTeam, started
 
 
-def test_a_healthy_team_has_no_problems(lab: type) -> None:
+def test_a_sound_team_has_no_problems(lab: type) -> None:
     team = started(lab())
     state = team.state()
     assert json.loads(json.dumps(state, allow_nan=False)) == state

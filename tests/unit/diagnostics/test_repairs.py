@@ -249,9 +249,7 @@ def test_the_odometry_of_a_parked_robot_gets_no_delay() -> None:
     ("grade", "second_gain", "is_decisive"),
     [(Grade.STRAINED, 0.0, False), (Grade.STRAINED, 0.1, True), (Grade.DOUBTFUL, 0.0, True)],
 )
-def test_a_repair_of_a_healthy_log_must_gain_in_two_windows(
-    grade: Grade, second_gain: float, is_decisive: bool
-) -> None:
+def test_a_repair_of_a_sound_log_must_gain_in_two_windows(grade: Grade, second_gain: float, is_decisive: bool) -> None:
     streams = Streams(wired_team(2, 120.0).measurements, Configuration())
     delay = next(repair for repair in list_repairs(streams, 120.0, {}) if repair.probe.startswith("a clock"))
     judge = search.Search(choose_windows(streams), ())

@@ -46,7 +46,7 @@ def test_inliers_and_outliers_of_a_link_are_separated() -> None:
     assert sentence.endswith("m too long")
 
 
-def test_healthy_and_rarely_measured_links_are_not_reported() -> None:
+def test_sound_and_rarely_measured_links_are_not_reported() -> None:
     inliers = 0.1 * np.random.default_rng(1).normal(size=100)
     assert describe_outlier_links(links(edges(inliers))) == []
     assert describe_outlier_links(links(edges(np.full(10, 5.0)))) == []

@@ -15,7 +15,7 @@ from dgorl.diagnostics.repairs import clues
 from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
 from dgorl.diagnostics.repairs.excerpts import Window, choose_windows
 from dgorl.diagnostics.repairs.geometry import find_wrong_starts
-from dgorl.diagnostics.repairs.judge import HEALTHY, Grade, least_clear_share, overall_grade
+from dgorl.diagnostics.repairs.judge import SOUND, Grade, least_clear_share, overall_grade
 from dgorl.diagnostics.repairs.proof import Proof, prove_by_replay
 from dgorl.diagnostics.repairs.search import Search, Trial
 from dgorl.diagnostics.repairs.streams import Change, Streams, as_entry, settings_for
@@ -138,7 +138,7 @@ def find_quick_mistakes(
         return list(dict.fromkeys(problem(AREA, fact.what, fact.remedy) for fact in facts))
     search = Search(windows, repairs)
     search.run_quickly()
-    given, mistakes = with_agent_corrections(log, configuration), search.mistakes if _is_healthy(search) else []
+    given, mistakes = with_agent_corrections(log, configuration), search.mistakes if _is_sound(search) else []
     return [_describe_mistake(mistake, given, streams, is_written=False) for mistake in mistakes]
 
 
@@ -181,15 +181,15 @@ def _has_settings(search: Search) -> bool:
     return not search.change.edits and not any(mistake.verdict.is_approximate for mistake in search.mistakes)
 
 
-def _is_healthy(search: Search) -> bool:
-    """Return whether the repaired windows fit as a healthy team's do."""
-    return overall_grade(search.fits) in HEALTHY and least_clear_share(search.fits) >= TUNING.least_clear_share
+def _is_sound(search: Search) -> bool:
+    """Return whether the repaired windows fit as a sound team's do."""
+    return overall_grade(search.fits) in SOUND and least_clear_share(search.fits) >= TUNING.least_clear_share
 
 
 def _prove(search: Search) -> Proof:
-    """Return whether the repaired data fit as a healthy team's do, in the windows and in a replay."""
+    """Return whether the repaired data fit as a sound team's do, in the windows and in a replay."""
     grade = overall_grade(search.fits)
-    if not search.mistakes or not _is_healthy(search):
+    if not search.mistakes or not _is_sound(search):
         return Proof.REFUTED
     if not _has_settings(search):  # There is nothing to replay.
         return Proof.CONFIRMED
@@ -222,7 +222,7 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     fits, change = (search.fits, search.change) if is_proved else (search.unrepaired, Change())
     if (grade := overall_grade(fits)) is None:
         return
-    least = TUNING.suspicion_gains_per_range[overall_grade(search.fits) not in HEALTHY]
+    least = TUNING.suspicion_gains_per_range[overall_grade(search.fits) not in SOUND]
     suspicions = [m for m in search.mistakes if not is_proved and m.gain_per_range >= least]
     is_misfit = grade >= Grade.DOUBTFUL or bool(suspicions)
     # The model of NLOS explains nearly any error, so a robot does not fit if only its ranges are mostly blocked.
@@ -230,7 +230,7 @@ def _describe_fit(search: Search, *, is_proved: bool) -> Iterator[Finding]:
     culprit = search.find_culprit(fits, change) if is_misfit or is_excused else None
     for trial in suspicions:
         if culprit is None or culprit in trial.repair.robots:
-            advice = "this repair helps, but the data still do not fit as a healthy team's do, so it is not written"
+            advice = "this repair helps, but the data still do not fit as a sound team's do, so it is not written"
             yield warning(AREA, f"it is possible that {trial.verdict.what}", advice)
     if not is_misfit and culprit is None:
         is_named = any(mistake.verdict.is_approximate for mistake in search.mistakes)

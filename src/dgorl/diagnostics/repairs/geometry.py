@@ -9,7 +9,7 @@ import numpy as np
 
 from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When
 from dgorl.diagnostics.repairs.excerpts import Window, first_window
-from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Paths, fit_window
+from dgorl.diagnostics.repairs.judge import SOUND, Fit, Paths, fit_window
 from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.diagnostics.repairs.tuning import TUNING
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
@@ -94,7 +94,7 @@ def find_wrong_starts(streams: Streams, change: Change, starts: Mapping[str, Sta
 
     def loss(window: Window) -> float:
         free = fit_window(window, change, {})
-        if free.grade not in HEALTHY or len(free.paths) != len(window.members):
+        if free.grade not in SOUND or len(free.paths) != len(window.members):
             return np.nan
         given = {key: path._replace(poses=np.array([starts[key.robot].pose])) for key, path in free.paths.items()}
         gain = free.gain_over(fit_window(window, change, given, searches=False))

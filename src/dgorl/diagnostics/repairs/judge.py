@@ -82,12 +82,12 @@ class Grade(IntEnum):
 
     GOOD = 0
     STRAINED = 1
-    """Healthy teams with worn wheels or many obstacles are like this too."""
+    """Sound teams with worn wheels or many obstacles are like this too."""
     DOUBTFUL = 2
     MISFIT = 3
 
 
-HEALTHY = Grade.GOOD, Grade.STRAINED
+SOUND = Grade.GOOD, Grade.STRAINED
 
 
 @dataclass(frozen=True)
@@ -277,7 +277,7 @@ def _track(data: _Data, paths: Paths) -> Fit:
     shortfall = -log(sqrt(tau * e) * max(scatter, TUNING.usual_scatter_m)) - densities.mean()
     grade = max(
         sum(shortfall > limit for limit in TUNING.shortfalls),
-        sum(levels.mean() > limit for limit in (TUNING.strained_level, TUNING.healthy_level, TUNING.misfit_level)),
+        sum(levels.mean() > limit for limit in (TUNING.strained_level, TUNING.sound_level, TUNING.misfit_level)),
         sum(slow > limit * max(white / TUNING.slow_errors_m[0], 1) for limit in TUNING.slow_errors_m),
     )
     (known, values, _), parameters = run.parameters(), tuple(model.priors)

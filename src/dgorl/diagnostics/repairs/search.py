@@ -14,7 +14,7 @@ import numpy as np
 from dgorl.diagnostics.repairs.candidates import Repair, Verdict, When
 from dgorl.diagnostics.repairs.excerpts import Window
 from dgorl.diagnostics.repairs.geometry import find_shadow
-from dgorl.diagnostics.repairs.judge import HEALTHY, Fit, Paths, Score, fit_window, overall_grade, search_window
+from dgorl.diagnostics.repairs.judge import SOUND, Fit, Paths, Score, fit_window, overall_grade, search_window
 from dgorl.diagnostics.repairs.missing_heights import find_missing_heights
 from dgorl.diagnostics.repairs.streams import Change
 from dgorl.diagnostics.repairs.tuning import TUNING
@@ -86,7 +86,7 @@ class Search:
             trials += self._try([repair for repair in fixed if repair.when is When.STRAIN], 0.0)
         if not (best := max(trials, key=self._merit, default=None)):
             return
-        if best.repair.when > When.CLUE and overall_grade(best.fits) in HEALTHY and not _is_good(best):
+        if best.repair.when > When.CLUE and overall_grade(best.fits) in SOUND and not _is_good(best):
             # On a slalom, a wrong clock looks much like a mirror image.
             self._most_work = self._work + TUNING.quick_work
             rivals = [r for r in self._repairs if r.probe and r.steps and r.robots == best.repair.robots]
@@ -134,7 +134,7 @@ class Search:
         without = {name: fit_window(self.windows[k].without([name]), change, {}) for name in suspects[:3]}
         first, second, *_ = sorted(without, key=lambda name: -without[name].density)
         is_clear = without[first].density - without[second].density > TUNING.culprit_gain_per_range
-        return first if is_clear and without[first].grade in HEALTHY else None
+        return first if is_clear and without[first].grade in SOUND else None
 
     def _try_round(self) -> list[Trial]:
         """Return the decisive repairs. None ends the round early, because a rarer mistake may explain more."""
@@ -165,7 +165,7 @@ class Search:
             # Another cause, or the same cause on another robot, may fit as well.
             alike, robots = (best.repair.kind, When.STRAIN), {*best.repair.robots}
             attempt(lambda repair: robots.issuperset(repair.robots) or (repair.kind, repair.when) == alike)
-        elif best or overall_grade(self.fits) not in HEALTHY:
+        elif best or overall_grade(self.fits) not in SOUND:
             attempt(lambda _: True)
         return trials
 
@@ -297,9 +297,9 @@ class Search:
         # A swap is wrong at all times. In one window, it may only exchange a blocked robot for another.
         if repair.kind.startswith("swap") and np.mean(gains > TUNING.least_gain_per_range * counts) <= 0.5:
             return False
-        # A lasting error shows in more than one window. In a healthy log, one alone may have had bad luck.
-        is_healthy = all(self.fits[k].grade in (None, *HEALTHY) for k in windows)
-        if is_healthy and trial.values and len(gains) > 1 and gains.sum() <= gains.max():
+        # A lasting error shows in more than one window. In a sound log, one alone may have had bad luck.
+        is_sound = all(self.fits[k].grade in (None, *SOUND) for k in windows)
+        if is_sound and trial.values and len(gains) > 1 and gains.sum() <= gains.max():
             return False
         return bool(gains.sum() >= least and -gains[gains < 0].sum() <= TUNING.most_loss * gains.sum())
 

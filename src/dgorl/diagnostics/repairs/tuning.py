@@ -30,7 +30,7 @@ class Tuning:
     """A repair may leave some ranges without odometry. Below this share, the missing ones count as unexplained."""
 
     strained_level: float = 0.6
-    healthy_level: float = 1.4
+    sound_level: float = 1.4
     misfit_level: float = 2.3
     """The tracker multiplies the odometry noise by two to the power of its level, which is at most 3.
 

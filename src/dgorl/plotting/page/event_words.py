@@ -72,7 +72,7 @@ WORDINGS: Mapping[str, Wording] = {
             "fused": "agreed with the estimate, and corrected it",
             "replaces": "replaced the estimate",
             "gives_heading": "gave the robot its heading",
-            "disputed": "was held back, because healthy sensors contradict it",
+            "disputed": "was held back, because it contradicts a validated pose",
             "dismissed": "was dismissed, because the ranges kept contradicting it",
             "strayed": "was refused, because the tracker ended far from it",
             "too_uncertain": "was refused as too uncertain",

@@ -166,10 +166,10 @@ def test_a_restart_begins_the_trial_again(monkeypatch, restarted_at, is_recent):
 
 
 def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
-    faulty, healthy = SegmentKey("faulty", 0, 0.0), SegmentKey("healthy", 0, 0.0)
-    sets = tuple(SimpleNamespace(segments={key}) for key in (faulty, healthy))
+    faulty, sound = SegmentKey("faulty", 0, 0.0), SegmentKey("sound", 0, 0.0)
+    sets = tuple(SimpleNamespace(segments={key}) for key in (faulty, sound))
     robots = Robots({faulty: Record(State.EXCLUDED, 40.0)})
-    step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, healthy)), 50.0)
+    step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, sound)), 50.0)
     before = Checkpoint(45.0, hypothesis_sets=sets, robots=robots)
     assert conclude_tracking(before, Followed([], [], [], [], FixOutcome(())), None, step).hypothesis_sets == sets[1:]
 

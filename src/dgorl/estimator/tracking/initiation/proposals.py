@@ -56,7 +56,7 @@ class Admission(Enum):
     GIVES_HEADING = auto()
     """They replace a heading that the track does not know, and only correct its position."""
     DISPUTED = auto()
-    """They are held back, because healthy witnesses support the track."""
+    """They are held back, because the pose of the track is validated."""
     DISMISSED = auto()
     """Their dispute has ended without them."""
 
