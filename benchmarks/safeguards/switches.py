@@ -71,8 +71,8 @@ SWITCHES: Mapping[str, Switch] = {
     "strayed": _bypass(
         "The refusal of a replay", "tracking.initiation.proposals:_find_strays", _always([]), MISLEADING
     ),
-    "challenge": _bypass(
-        "The challenge", "pipeline.steps.verify:challenge", _always(None), ("kidnapped", "moved", "wrong_start")
+    "verification": _bypass(
+        "Verification", "pipeline.steps.verify:verify", _always(None), ("kidnapped", "moved", "wrong_start")
     ),
     "confirmation": Switch(
         "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")

@@ -283,10 +283,10 @@ std::vector<double> stall_probabilities(const Run& run) {
   return out;
 }
 
-std::vector<int> unconfirmed_members(const Run& run) {
+std::vector<int> unverified_members(const Run& run) {
   std::vector<int> out;
   for (int k = 0; k < run.track->mixture.size(); ++k)
-    if (run.track->mixture.members[k].odometry_record.awaited > 0) out.push_back(k);
+    if (run.track->mixture.members[k].odometry_record.unverified_keyframes > 0) out.push_back(k);
   return out;
 }
 
@@ -389,9 +389,9 @@ Tracker with_source(const Run& run, int member, bool has_heading) {
   return Tracker(std::move(track));
 }
 
-Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_awaited) {
+Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_unverified) {
   Track track = copy_for(run, member);
-  note_pose_origin(track.mixture, member, by_operator, is_awaited);
+  note_pose_origin(track.mixture, member, by_operator, is_unverified);
   return Tracker(std::move(track));
 }
 
@@ -449,7 +449,7 @@ void bind_tracking(nb::module_& m) {
       .def("odometry_noise", &odometry_noise_of)
       .def("accidents", &accidents_in)
       .def("stall_probabilities", &stall_probabilities)
-      .def("unconfirmed", &unconfirmed_members)
+      .def("unverified", &unverified_members)
       .def("link_support", &link_support)
       .def("fault_evidence", &fault_evidence)
       .def("aside_since", &aside_since)
@@ -459,7 +459,7 @@ void bind_tracking(nb::module_& m) {
       .def("fix_sources", &fix_sources)
       .def("pose_origins", &pose_origins)
       .def("with_source", &with_source, "member"_a, "has_heading"_a)
-      .def("with_pose_origin", &with_pose_origin, "member"_a, "by_operator"_a, "is_awaited"_a)
+      .def("with_pose_origin", &with_pose_origin, "member"_a, "by_operator"_a, "is_unverified"_a)
       .def("excess_classes", [](const Run& run) { return run.track->mixture.obstacle_size.classes; })
       .def("with_excess_classes", &with_excess_classes, "classes"_a)
       .def("recall", &with_recalled, "estimates"_a)

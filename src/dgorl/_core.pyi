@@ -798,7 +798,7 @@ class TrackerRun:
         """Return the best hypothesis's recent accidents, each as its member and the fields of ``Accident``."""
     def stall_probabilities(self) -> list[float]:
         """Return for each member the probability that it is stalled."""
-    def unconfirmed(self) -> list[int]:
+    def unverified(self) -> list[int]:
         """Return the members that are switched off, or whose pose no measurements have confirmed since then."""
     def link_support(self) -> list[tuple[float, float, float, bool]]:
         """Return for each member the fields of ``LinkSupport``."""
@@ -816,8 +816,8 @@ class TrackerRun:
         """Return each member that a fix has given its pose, followed by the fields of ``fix_tests.PoseOrigin``."""
     def with_source(self, member: int, has_heading: bool) -> Tracker:
         """Return a tracker whose world frame rests on a source of a member's fixes."""
-    def with_pose_origin(self, member: int, by_operator: bool, is_awaited: bool) -> Tracker:
-        """Return a tracker in which a fix has given a member its pose. If that ``is_awaited``, ranges confirm it."""
+    def with_pose_origin(self, member: int, by_operator: bool, is_unverified: bool) -> Tracker:
+        """Return a tracker in which a fix has given a member its pose. If that ``is_unverified``, ranges must agree."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
     def excess_classes(self) -> ExcessClasses: ...

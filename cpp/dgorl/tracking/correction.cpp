@@ -171,9 +171,12 @@ class Correction {
 
   // Returns whether a range is too short for a pose that awaits confirmation. Among parked robots, the
   // radios' offsets would otherwise absorb the error of that pose, and the next ranges would confirm it.
-  bool refutes_unconfirmed() const {
-    const auto is_awaited = [&](int member) { return mixture_.members[member].odometry_record.awaited > 0; };
-    if (z_.type != FactorType::kRange || !(is_awaited(z_.a.member) || is_awaited(z_.b.member))) return false;
+  bool refutes_unverified() const {
+    const auto is_unverified = [&](int member) {
+      return mixture_.members[member].odometry_record.unverified_keyframes > 0;
+    };
+    if (z_.type != FactorType::kRange || !(is_unverified(z_.a.member) || is_unverified(z_.b.member)))
+      return false;
     const Parent& best = parents_.front();
     const double sigma = std::sqrt(best.of_poses + best.expected.second_order + square(best.unit));
     return best.expected.residual < -statistics_.clipping_sigmas * sigma;
@@ -643,7 +646,7 @@ double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t
 Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
   activate_parameters(mixture, z);
   Correction correction(mixture, z);
-  if (is_used && !correction.refutes_unconfirmed()) return correction.run();
+  if (is_used && !correction.refutes_unverified()) return correction.run();
   mixture.links[mixture.find_link(z.link)].stamp = z.stamp;
   for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(z.key);
   return {true, true, correction.innovation_as(LinkUse::kUnused)};

@@ -43,7 +43,7 @@ struct OdometryRecord {
   bool is_commanded = false;             // whether the repeats have counted as evidence
   bool is_slow = false;                  // whether its present speed may be creep
   double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
-  int awaited = 0;                       // at how many more keyframes its links must agree; see restarts.hpp
+  int unverified_keyframes = 0;          // at how many more keyframes its links must agree; see restarts.hpp
   bool has_shown_turns = false;          // whether its turn scale has ruled out the other classes
   MapMatching matching = {};
 };

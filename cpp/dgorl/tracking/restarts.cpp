@@ -7,7 +7,7 @@
 namespace dgorl {
 namespace {
 
-int count_confirmations(const Mixture& mixture) {
+int count_agreements(const Mixture& mixture) {
   return static_cast<int>(mixture.model->statistics.confirming_keyframes);
 }
 
@@ -34,10 +34,10 @@ Votes count_votes(const Mixture& mixture, int member, double since) {
 }
 
 // A move around one peer looks like an obstacle to the others, so one peer cannot outvote them. But an
-// unconfirmed peer that fits nobody is no witness against a member that fits somebody.
+// unverified peer that fits nobody is no witness against a member that fits somebody.
 bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
   const auto is_witness = [&](std::int64_t peer) {
-    return votes.clear.empty() || mixture.members[peer].odometry_record.awaited == 0 ||
+    return votes.clear.empty() || mixture.members[peer].odometry_record.unverified_keyframes == 0 ||
            !count_votes(mixture, static_cast<int>(peer), since).clear.empty();
   };
   if (std::any_of(votes.faulty.begin(), votes.faulty.end(), is_witness)) return false;
@@ -47,7 +47,7 @@ bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
 }  // namespace
 
 void switch_off(Mixture& mixture, int member) {
-  mixture.members[member].odometry_record.awaited = count_confirmations(mixture);
+  mixture.members[member].odometry_record.unverified_keyframes = count_agreements(mixture);
   mixture.members[member].pose_origin.was_off = true;
   const int bias = mixture.members[member].odometry[OdometryCalibration::kGyroBias];
   if (mixture.state_of(bias) == kNoState) return;
@@ -76,21 +76,21 @@ void note_source(Mixture& mixture, int member, bool has_heading) {
   source.has_agreed = true;
 }
 
-void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_awaited) {
+void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_unverified) {
   TrackedMember& tracked = mixture.members[member];
   tracked.pose_origin = {tracked.stamp, by_operator};
-  if (is_awaited) tracked.odometry_record.awaited = count_confirmations(mixture);
+  if (is_unverified) tracked.odometry_record.unverified_keyframes = count_agreements(mixture);
 }
 
 void confirm_restarted(Mixture& mixture, double since) {
   for (int member = 0; member < mixture.size(); ++member) {
-    int& awaited = mixture.members[member].odometry_record.awaited;
-    if (awaited == 0) continue;
+    int& unverified_keyframes = mixture.members[member].odometry_record.unverified_keyframes;
+    if (unverified_keyframes == 0) continue;
     const Votes votes = count_votes(mixture, member, since);
     if (!is_agreed(mixture, votes, since))
-      awaited = count_confirmations(mixture);
+      unverified_keyframes = count_agreements(mixture);
     else if (votes.is_fresh || mixture.members[member].is_fixed_since(since - kMeasuredWithin))
-      --awaited;
+      --unverified_keyframes;
   }
 }
 

@@ -1,4 +1,4 @@
-// Poses that are unconfirmed until fresh measurements agree. A member may have been moved while it was
+// Poses that are unverified until fresh measurements agree. A member may have been moved while it was
 // switched off, and the fix that has given it its pose may be wrong.
 #pragma once
 
@@ -25,8 +25,8 @@ LinkSupport find_link_support(const Mixture& mixture, int member, double now);
 // Notes that the world frame rests on a source of a member's fixes.
 void note_source(Mixture& mixture, int member, bool has_heading);
 
-// Notes that a fix or an operator has given a member its pose just now. If that `is_awaited`, its links must
-// confirm it.
-void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_awaited);
+// Notes that a fix or an operator has given a member its pose just now. If that `is_unverified`, its links
+// must agree with it.
+void note_pose_origin(Mixture& mixture, int member, bool by_operator, bool is_unverified);
 
 }  // namespace dgorl

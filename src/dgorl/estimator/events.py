@@ -16,13 +16,16 @@ from dgorl.estimator.store.segments import SegmentKey
 
 
 class EventKind(Enum):
-    """What has been decided. Each kind has its own enums of causes and results."""
+    """What has been decided. Each kind has its own enums of causes and results.
+
+    Where a member has two names, the first is the released code that outputs show, and the estimator uses the second.
+    """
 
     VETO = auto()
     """The search does not merge some robots."""
     ADMISSION = auto()
     """Proposed poses have entered a track, or have been refused."""
-    CHALLENGE = auto()
+    CHALLENGE = VERIFICATION = auto()
     TRANSITION = auto()
     """A robot has another state in its life cycle."""
     REMOVAL = auto()

@@ -185,5 +185,5 @@ def _widen(optimum: TeamState, tracked: TeamState) -> TeamState:
         contradicted=tracked.contradicted,
         tags=tracked.tags,
         stalled=tracked.stalled,
-        unconfirmed=tracked.unconfirmed,
+        unverified=tracked.unverified,
     )

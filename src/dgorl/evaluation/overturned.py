@@ -17,7 +17,7 @@ MOST_NAMED = 5
 
 
 def find_overturned(events: Iterable[Event]) -> dict[str, list[list[float]]]:
-    """Return the merges whose poses were contradicted before their robots had passed their trial."""
+    """Return the merges whose poses were contradicted before their robots were confirmed."""
     merged_at: dict[str, float] = {}
     found: dict[str, list[list[float]]] = {}
     for event in (each for each in events if each.kind is EventKind.TRANSITION):
@@ -26,7 +26,7 @@ def find_overturned(events: Iterable[Event]) -> dict[str, list[list[float]]]:
                 merged_at[robot] = event.stamp
             elif event.cause in (Evidence.CONTRADICTED, Evidence.UNSUPPORTED) and robot in merged_at:
                 found.setdefault(robot, []).append([merged_at.pop(robot), event.stamp])
-            elif event.result is State.PROVEN or event.result not in TRACKED:
+            elif event.result is State.CONFIRMED or event.result not in TRACKED:
                 merged_at.pop(robot, None)
     return dict(sorted(found.items()))
 

@@ -21,6 +21,7 @@ MOVED: Mapping[str, str | Mapping[str, str]] = {
     "dgorl.estimator.calibration": "dgorl.estimator.optimization.calibration",
     "dgorl.estimator.evidence": {},
     "dgorl.estimator.evidence.tracked": "dgorl.estimator.pipeline.steps.judge_tracked",
+    "dgorl.estimator.expansion.challenge": "dgorl.estimator.expansion.verification",
     "dgorl.estimator.life_cycle": "dgorl.estimator.integrity.life_cycle",
     "dgorl.estimator.world_frame": "dgorl.estimator.world.frame",
     "dgorl.evaluation.baselines": "dgorl.comparison.baselines",

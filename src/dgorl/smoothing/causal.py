@@ -94,7 +94,7 @@ class CausalRun:
         self.calibrated = self.last
         """The newest checkpoint that had a component, and so the final calibration of the replay."""
         self.accidents: Accidents = {}
-        self.unconfirmed: dict[float, set[str]] = {}
+        self.unverified: dict[float, set[str]] = {}
         """The robots that were off, or restarted and not confirmed yet, by the time of each checkpoint that has any."""
         self._accepted: list[tuple[float, _Sequences]] = []
         self._hypotheses: list[tuple[float, _Sequences]] = []
@@ -110,7 +110,7 @@ class CausalRun:
             return
         stamp, inconsistent = checkpoint.stamp, checkpoint.robots.inconsistent
         if checkpoint.displaced:
-            self._forget(checkpoint.displaced, stamp - 2 * SEARCH.challenge_window_s)
+            self._forget(checkpoint.displaced, stamp - 2 * SEARCH.verification_window_s)
         self._fixes.note(checkpoint)
         if checkpoint.world.moved_by:
             self._accepted = _without_world(self._accepted)
@@ -123,8 +123,8 @@ class CausalRun:
         self._accepted += [(stamp, each) for each in found if len(each) > 1]
         self._linked = [frozenset(each) for each in found]
         self._note_faults(checkpoint)
-        if unconfirmed := {key.robot for track in checkpoint.tracks for key in track.unconfirmed}:
-            self.unconfirmed[stamp] = unconfirmed
+        if unverified := {key.robot for track in checkpoint.tracks for key in track.unverified}:
+            self.unverified[stamp] = unverified
         self.last, self.accidents = checkpoint, checkpoint.accidents_after(self.accidents)
         if checkpoint.components or not self.calibrated.components:
             self._note_calibration(checkpoint)

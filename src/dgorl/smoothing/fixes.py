@@ -44,7 +44,7 @@ class AcceptedFixes:
         for track in checkpoint.tracks:
             self._operated = dict.fromkeys(track.fix_tests.by_operator, checkpoint.stamp) | self._operated
             for source in track.fix_tests.accepted:
-                if source.key not in track.unconfirmed:
+                if source.key not in track.unverified:
                     self._stamps.setdefault(source.key.robot, set()).add(source.stamp)
 
     def select(self, view: MeasurementView) -> dict[SegmentKey, list[Fix]]:

@@ -70,7 +70,7 @@ class Smoothed:
     live: Sequence[Tick] = field(repr=False)
     _groups: Sequence[GroupEstimates] = field(repr=False)
     _faults: Mapping[str, Sequence[Fault]] = field(repr=False)
-    _unconfirmed: Mapping[float, Set[str]] | None = field(default=None, repr=False)
+    _unverified: Mapping[float, Set[str]] | None = field(default=None, repr=False)
     _has_fixes: bool = field(default=False, repr=False)
 
     def __len__(self) -> int:
@@ -87,7 +87,7 @@ class Smoothed:
     def _estimate(self, live: Estimate, update: int) -> Estimate:
         """Return a smoothed estimate. A peer that no group holds together with the ego keeps its live estimate."""
         smoothed, changes = dict[str, PeerEstimate](), dict[str, Any]()
-        withheld = self._find_unconfirmed_peers(live)
+        withheld = self._find_unverified_peers(live)
         for group in self._groups:
             held = group.peers(live.robot, update, live.peers)
             if found := {name: peer for name, peer in held if name not in withheld}:
@@ -100,9 +100,9 @@ class Smoothed:
         calibration = self.calibration and replace(self.calibration, stamp=stamp)
         return replace(live, peers=peers, calibration=calibration, maneuvers={}, **changes)
 
-    def _find_unconfirmed_peers(self, live: Estimate) -> Set[str]:
+    def _find_unverified_peers(self, live: Estimate) -> Set[str]:
         """Return the peers whose pose rests only on the assumption that a robot has stayed while it was off."""
-        robots = (self._unconfirmed or {}).get(checkpoint_due(live.stamp), frozenset())
+        robots = (self._unverified or {}).get(checkpoint_due(live.stamp), frozenset())
         return live.peers.keys() if live.robot in robots else robots
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:
@@ -189,7 +189,7 @@ class Smoother:
         reckoned = {robot: _dead_reckon(view.trajectories[robot], rows) for robot, rows in trajectories.items()}
         scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in view.tables}
         calibration = self._calibration(batch)
-        unconfirmed = self._causal.unconfirmed
+        unverified = self._causal.unverified
         return Smoothed(
             trajectories,
             reckoned,
@@ -200,7 +200,7 @@ class Smoother:
             live,
             groups,
             faults,
-            unconfirmed,
+            unverified,
             bool(view.fixes),
         )
 

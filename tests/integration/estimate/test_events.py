@@ -8,7 +8,7 @@ import pytest
 
 from dgorl import Fix, Range, localize
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.expansion.challenge import Ruling
+from dgorl.estimator.expansion.verification import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
@@ -37,12 +37,12 @@ def transition(stamp, cause, state):
     return Event(stamp, EventKind.TRANSITION, ("r2", "r3"), cause, state)
 
 
-def test_a_team_is_vetoed_merged_and_challenged():
+def test_a_team_is_vetoed_merged_and_verified():
     events = run(circling(40), "unknown").events
     assert list(dict.fromkeys(each.words[0] for each in events)) == ["veto", "admission", "transition", "challenge"]
-    challenge = next(each for each in events if each.kind is EventKind.CHALLENGE)
-    assert challenge.cause is Ruling.SAME_POSES
-    assert dict(challenge.numbers)["gain_nats"] < dict(challenge.numbers)["needed_nats"]
+    verification = next(each for each in events if each.kind is EventKind.VERIFICATION)
+    assert verification.cause is Ruling.SAME_POSES
+    assert dict(verification.numbers)["gain_nats"] < dict(verification.numbers)["needed_nats"]
 
 
 def test_the_events_between_checkpoints_do_not_depend_on_the_updates():
@@ -86,10 +86,10 @@ def test_a_gap_in_the_odometry_is_reported_once(end):
     assert gap == Event(15.0, EventKind.DISCONTINUITY, ("r2",), Discontinuity.GAP, None, (("gap_s", end - 8.0),))
 
 
-def test_only_a_merge_that_was_never_proven_is_overturned():
-    merged = transition(5.0, Evidence.ADMITTED, State.ON_TRIAL)
+def test_only_a_merge_that_was_never_confirmed_is_overturned():
+    merged = transition(5.0, Evidence.ADMITTED, State.TENTATIVE)
     contradicted = transition(50.0, Evidence.CONTRADICTED, State.SEARCHED)
-    assert not find_overturned([merged, transition(40.0, Evidence.PASSED, State.PROVEN), contradicted])
+    assert not find_overturned([merged, transition(40.0, Evidence.PASSED, State.CONFIRMED), contradicted])
     (finding,) = describe_overturned(find_overturned([merged, contradicted]))
     assert finding.what == "the merge of r2, r3 at t = 5.0 s was overturned at t = 50.0 s"
 
@@ -121,7 +121,7 @@ def test_an_agent_logs_an_important_decision_once(caplog):
     log = DecisionLog()
     with caplog.at_level(logging.INFO, "dgorl.agent"):
         log.write((merged, replace(merged, result=Refusal.STRAYED)))
-        log.write((replace(merged, numbers=(("sigma_m", 0.3),)), transition(10.0, Evidence.PASSED, State.PROVEN)))
+        log.write((replace(merged, numbers=(("sigma_m", 0.3),)), transition(10.0, Evidence.PASSED, State.CONFIRMED)))
     assert [(each.fields["robots"], each.fields["sigma_m"]) for each in caplog.records] == [("r1 r2", 0.2)]
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from dgorl.estimate import Witness, WorldStatus
 from dgorl.estimator.events import Event, EventKind
-from dgorl.estimator.expansion.challenge import Ruling
+from dgorl.estimator.expansion.verification import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
@@ -23,7 +23,7 @@ from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_even
 CODES = {
     EventKind.VETO: (Veto, [None]),
     EventKind.ADMISSION: (Origin, [*Admission, *Refusal]),
-    EventKind.CHALLENGE: (Ruling, [None]),
+    EventKind.VERIFICATION: (Ruling, [None]),
     EventKind.TRANSITION: ([*Evidence, *UrgentEvidence], State),
     EventKind.REMOVAL: ([*Evidence, *UrgentEvidence], [None]),
     EventKind.PARTING: ([Evidence.LEFT], [None]),
@@ -58,7 +58,7 @@ def test_unknown_codes_are_spelled_out():
 
 def test_a_flag_appears_only_if_it_is_set():
     numbers = (("misfit", 0.0), ("accident", 1.0), ("restart", 0.0))
-    event = Event(0.0, EventKind.TRANSITION, ("r1",), Evidence.DOUBT, State.ON_TRIAL, numbers)
+    event = Event(0.0, EventKind.TRANSITION, ("r1",), Evidence.DOUBT, State.TENTATIVE, numbers)
     assert describe_numbers(event) == "misfit of 0; a stall or a slip"
 
 
@@ -66,7 +66,7 @@ def test_a_long_report_keeps_the_events_that_changed_a_pose(monkeypatch):
     monkeypatch.setattr(decisions, "MAX_EVENTS", 3)
     events = [
         Event(0.0, EventKind.VETO, ("r1",), Veto.AMBIGUOUS),
-        *(Event(t, EventKind.CHALLENGE, ("r1",), Ruling.SMALL_GAIN) for t in (1.0, 2.0, 3.0)),
+        *(Event(t, EventKind.VERIFICATION, ("r1",), Ruling.SMALL_GAIN) for t in (1.0, 2.0, 3.0)),
         Event(4.0, EventKind.ADMISSION, ("r1",), Origin.SEARCH, Refusal.STRAYED),
         Event(5.0, EventKind.ADMISSION, ("r1",), Origin.SEARCH, Admission.ADMITTED),
         Event(6.0, EventKind.REMOVAL, ("r1",), Evidence.CONTRADICTED),

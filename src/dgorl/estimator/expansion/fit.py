@@ -1,4 +1,4 @@
-"""Whether a hypothesis explains the data. The challenge corrects a wrong one, so this only looks for faulty robots."""
+"""Whether a hypothesis explains the data. Verification corrects a wrong one, so this only looks for faulty robots."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 A wrong arrangement can absorb the scale error of a wheel or the offset of a radio, and then fits better than the true
 one. These parameters are therefore variables of the graph on which hypotheses are optimized and weighed. They change
-its factors linearly. Only proven robots narrow their prior, so that no doubtful solution prejudices a hypothesis.
+its factors linearly. Only confirmed robots narrow their prior, so that no doubtful solution prejudices a hypothesis.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ def find_own_calibration(view: MeasurementView, window: Window, now: float) -> O
 
 
 def _narrow_by_learned(prior: Calibration, view: MeasurementView, now: float) -> Calibration:
-    """Return a prior with what the tracker learned about the odometry of proven robots, and its drift since then."""
+    """Return a prior with what the tracker learned about the odometry of confirmed robots, and its drift since then."""
     values = prior.values.copy()
     covariance = prior.covariance.copy()
     for robot, learned in view.sensors.learned.items():

@@ -146,10 +146,10 @@ class SearchTuning:
     max_drift_fraction: float = 0.05
     """The largest plausible deviation of odometry from a straight line, as a fraction of the extent of the path."""
 
-    challenge_window_s: float = 30.0
-    """A challenge searches the data of this many seconds."""
-    max_challenged_segments: int = 8
-    """A larger component is challenged in neighborhoods of this many segments."""
+    verification_window_s: float = 30.0
+    """A verification searches the data of this many seconds."""
+    max_verified_segments: int = 8
+    """A larger component is verified in neighborhoods of this many segments."""
     contradiction_nats: float = 14.0
     """A solution is contradicted if another one lowers the cost of the recent data by this much."""
     blocked_nats_per_s: float = 0.5

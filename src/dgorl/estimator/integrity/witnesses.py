@@ -30,7 +30,7 @@ class TrackerTests(NamedTuple):
 
 def hear_track(records: PoseRecords, track: Track) -> PoseRecords:
     """Return the records with the tracker's findings on all members of a track."""
-    tests = TrackerTests(track.stamp, track.fix_tests, track.suspects, track.unconfirmed)
+    tests = TrackerTests(track.stamp, track.fix_tests, track.suspects, track.unverified)
     return records.updated({key: hear_tracker(records, key, tests) for key in track.component.segments})
 
 

@@ -75,7 +75,7 @@ class RobotView:
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
         self._contradicted: Collection[str] = state.contradicted if state else ()
-        self._unconfirmed = state.unconfirmed if state else frozenset()
+        self._unverified = state.unverified if state else frozenset()
         relative = state.relative(own) if state and own else {}
         self._relative: Peers = {key: limit_to_uniform_heading(seen) for key, seen in relative.items()}
         sets = [each for each in team.hypothesis_sets if any(own in s.members for _, s in each.hypotheses)]
@@ -120,8 +120,8 @@ class RobotView:
         if state is None or self._own is None:
             return None
         seen = self._relative.get(WORLD_KEY) or _see(state, self._own.key, WORLD_KEY)
-        unconfirmed = state.unconfirmed - self._team.fix_tests.vouched_for
-        fault = self._lacking_confirmation(self._own, unconfirmed)
+        unverified = state.unverified - self._team.fix_tests.vouched_for
+        fault = self._explain_unverified(self._own, unverified)
         status = self.testimony.status
         if status in WITHHOLDINGS and (fault is None or status is not WorldStatus.UNCONFIRMED):
             fault = because(WITHHOLDINGS[status].reason_code, robot=self.testimony.culprit)
@@ -165,7 +165,7 @@ class RobotView:
             assert own is not None
             peer, reason = estimate_tag(*seen[name], self._robot, self._twist, view.configuration, now)
             fault = self._fault(own, self._team.suspects, ReasonCode.SUSPECTED)
-            fault = fault or self._lacking_confirmation(own, self._unconfirmed)
+            fault = fault or self._explain_unverified(own, self._unverified)
             if fault is None and self._robot in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=self._robot)
             if fault is not None:
@@ -244,7 +244,7 @@ class RobotView:
         if (seen := self._relative.get(segment.key)) is not None:
             if fault is None and name in self._contradicted:
                 fault = because(ReasonCode.PREDICTION_CONTRADICTED, robot=name)
-            fault = fault or self._lacking_confirmation(segment, self._unconfirmed)
+            fault = fault or self._explain_unverified(segment, self._unverified)
             fault = fault or self._fault(segment, self._unsupported, ReasonCode.FIX_DISPUTED)
             if fault is not None:
                 return self._with_pose(segment, seen, Status.UNOBSERVABLE, fault, age)
@@ -421,9 +421,9 @@ class RobotView:
         robot = next((t.key.robot for t in (segment, self._own) if t is not None and t.key in faulty), None)
         return None if robot is None else because(code, robot=robot)
 
-    def _lacking_confirmation(self, segment: Segment, unconfirmed: frozenset[SegmentKey]) -> Reason | None:
+    def _explain_unverified(self, segment: Segment, unverified: frozenset[SegmentKey]) -> Reason | None:
         """Return the reason to report if the pose of the peer or the observer rests on a restart or a fix alone."""
-        reason = self._fault(segment, unconfirmed, ReasonCode.SWITCHED_OFF)
+        reason = self._fault(segment, unverified, ReasonCode.SWITCHED_OFF)
         if reason is None:
             return None
         fixes = self._view.fixes.get(reason.data["robot"])

@@ -71,7 +71,7 @@ def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float
     """Return the testimony on the world pose of a robot's segment at ``now`` seconds."""
     if key is None:
         return Testimony(WorldStatus.NO_POSE, robot)
-    unverified = {each for state in team.merged for each in state.unconfirmed}
+    unverified = {each for state in team.merged for each in state.unverified}
     with_faulty_fixes = {fault.robot for fault in team.faults if fault.sensor == FIX}
     tests = TrackerTests(now, team.fix_tests, team.suspects | team.excluded, unverified, with_faulty_fixes)
     record = hear_tracker(team.world.records, key, tests)

@@ -32,7 +32,7 @@ from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
 from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settle_disputes
 from dgorl.estimator.pipeline.steps.split import continue_coasting, part_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
-from dgorl.estimator.pipeline.steps.verify import run_challenges
+from dgorl.estimator.pipeline.steps.verify import run_verifications
 from dgorl.estimator.pipeline.trace import extend_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.view import MeasurementView
@@ -79,8 +79,8 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
     step = Step.at(calibrated.applied_to(view), now)
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
-        challenged = run_challenges(report_doubts(calibrated, given, step), given, step, failures)
-        settled = settle_disputes(challenged, find_fix_tests(followed.runs), view.given.fix_patience)
+        verified = run_verifications(report_doubts(calibrated, given, step), given, step, failures)
+        settled = settle_disputes(verified, find_fix_tests(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
         surveyed = restore_survey(report_members(parted, given), step)

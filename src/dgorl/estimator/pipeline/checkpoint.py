@@ -72,7 +72,7 @@ class Checkpoint:
     coasting: tuple[Track, ...] = ()
     """The components that have parted, newest first. Odometry alone continues them (see ``steps.split``)."""
     learned: Mapping[str, Learned] = field(default_factory=dict)
-    """Each robot's calibration when it was last proven."""
+    """Each robot's calibration when it was last confirmed."""
     radios: Radios = field(default_factory=Radios)
     """When each radio last had a range, and which ones have fallen silent."""
     events: tuple[Event, ...] = field(default=(), compare=False)

@@ -305,7 +305,7 @@ class Sensors:
     """The robots that have lost their odometry and are not merged again yet. The tracker follows them as tags."""
     accidents: Accidents = field(default_factory=dict)
     learned: Mapping[str, Learned] = field(default_factory=dict)
-    """Each robot's calibration when it was last proven, with which it starts after a merge."""
+    """Each robot's calibration when it was last confirmed, with which it starts after a merge."""
     world_replaced_at: float = -inf
     """Known world poses from before this time in seconds belong to a discarded world frame."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)

@@ -197,11 +197,11 @@ class Track:
             core = core.start().with_source(self.members.index(key), has_heading)
         return replace(self, core=core)
 
-    def with_pose_origins(self, keys: Iterable[SegmentKey], *, by_operator: bool, are_awaited: bool) -> Track:
-        """Return the track that notes new poses from fixes. If these ``are_awaited``, the ranges must confirm them."""
+    def with_pose_origins(self, keys: Iterable[SegmentKey], *, by_operator: bool, are_unverified: bool) -> Track:
+        """Return the track that notes new poses from fixes. If these ``are_unverified``, the ranges must agree."""
         core = self.core
         for key in keys:
-            core = core.start().with_pose_origin(self.members.index(key), by_operator, are_awaited)
+            core = core.start().with_pose_origin(self.members.index(key), by_operator, are_unverified)
         return replace(self, core=core)
 
     @property
@@ -218,9 +218,9 @@ class Track:
         return self.part_with(set(self.component.segments))
 
     @property
-    def unconfirmed(self) -> set[SegmentKey]:
+    def unverified(self) -> set[SegmentKey]:
         """The robots that are switched off, or whose pose no ranges have confirmed since their restart or first fix."""
-        return {self.members[k] for k in self.core.start().unconfirmed()}
+        return {self.members[k] for k in self.core.start().unverified()}
 
     @property
     def suspects(self) -> set[SegmentKey]:
@@ -268,7 +268,7 @@ class Track:
         if boundary <= self.component.start:
             return replace(self, snapshots=tuple(later) if boundary > -inf else ())
         first = later[0].keyframe if later else floor(self.stamp * KEYFRAMES_PER_SECOND)
-        oldest = min(first, floor((self.stamp - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND))
+        oldest = min(first, floor((self.stamp - SEARCH.verification_window_s) * KEYFRAMES_PER_SECOND))
         track = replace(
             self,
             paths=clip(self.paths, oldest),
@@ -371,8 +371,8 @@ class Run:
         solution = Solution(window.poses(), 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, view, Component(track.component.sequences), window)
         stalled = frozenset([key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5])
-        unconfirmed = frozenset(keys[k] for k in self.core.unconfirmed())
-        make = partial(TeamState, now, track.members, stalled=stalled, unconfirmed=unconfirmed)
+        unverified = frozenset(keys[k] for k in self.core.unverified())
+        make = partial(TeamState, now, track.members, stalled=stalled, unverified=unverified)
         rest = (window, solution, make_window, factor)
         parts = tuple([(p, make(at, factor * spread, *rest)) for p, (at, spread) in modes])
         state = make(poses, factor * covariance, *rest, parts)

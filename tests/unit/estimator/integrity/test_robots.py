@@ -7,7 +7,7 @@ import pytest
 
 from dgorl.estimator.integrity.life_cycle.losses import LOSSES, UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import TRACKED, TRANSITIONS, Evidence, Record, Robots, State
-from dgorl.estimator.integrity.life_cycle.trial import Trial
+from dgorl.estimator.integrity.life_cycle.schedule import VerificationSchedule
 from dgorl.estimator.pipeline.steps.judge_searched import report_fit, select_blamed
 from dgorl.estimator.store.segments import SegmentKey
 
@@ -31,8 +31,8 @@ def test_each_state_reacts_only_to_its_own_evidence(state):
     assert found == {each.name: EXPECTED[state.name].get(each.name, state.name) for each in Evidence}
 
 
-def test_every_state_leads_back_to_proven():
-    reaching = {State.PROVEN}
+def test_every_state_leads_back_to_confirmed():
+    reaching = {State.CONFIRMED}
     for _ in State:
         reaching |= {state for (state, _), following in TRANSITIONS.items() if following in reaching}
     assert reaching == set(State)
@@ -43,12 +43,12 @@ def test_every_way_out_of_a_track_says_what_is_lost():
     assert ends | set(UrgentEvidence) == LOSSES.keys()
 
 
-def test_a_removed_robot_begins_its_trial_again_and_an_admitted_one_has_no_misfits():
-    record = Record(State.PROVEN, 3.0, Trial(35.0, 35.0), unfit_checkpoints=2, parted_at=7.0)
+def test_a_removed_robot_begins_its_schedule_again_and_an_admitted_one_has_no_misfits():
+    record = Record(State.CONFIRMED, 3.0, VerificationSchedule(35.0, 35.0), unfit_checkpoints=2, parted_at=7.0)
     removed = record.after(Evidence.LEFT)
-    assert removed == Record(State.SEARCHED, 3.0, Trial(), 2, 7.0)
-    assert removed.after(Evidence.ADMITTED) == Record(State.ON_TRIAL, 3.0, Trial(), 0, 7.0)
-    assert record.after(Evidence.FAULT, 9.0) == Record(State.SUSPECTED, 9.0, record.trial, 0, 7.0)
+    assert removed == Record(State.SEARCHED, 3.0, VerificationSchedule(), 2, 7.0)
+    assert removed.after(Evidence.ADMITTED) == Record(State.TENTATIVE, 3.0, VerificationSchedule(), 0, 7.0)
+    assert record.after(Evidence.FAULT, 9.0) == Record(State.SUSPECTED, 9.0, record.schedule, 0, 7.0)
     assert record.after(Evidence.UNFIT, 9.0) == record
 
 
@@ -57,7 +57,7 @@ def test_the_states_decide_whose_data_counts():
     assert {key.robot: since for key, since in robots.valid_from.items()} == {"RELOCALIZING": 4.0, "EXCLUDED": 4.0}
     assert {key.robot for key in robots.excluded} == {"EXCLUDED"}
     assert {key.robot for key in robots.inconsistent} == {"SUSPECTED", "EXCLUDED"}
-    assert robots[R1] == Record(State.SEARCHED, -inf, Trial(), 0, -inf)
+    assert robots[R1] == Record(State.SEARCHED, -inf, VerificationSchedule(), 0, -inf)
     assert robots.among(robots.excluded).records.keys() == robots.excluded
 
 

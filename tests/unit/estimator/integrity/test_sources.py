@@ -112,7 +112,7 @@ def test_distrusted_fixes_are_named_while_they_arrive(since, fix_age_s, is_accep
     assert [(each.robot, each.since) for each in faults] == ([("r1", since)] if is_named else [])
 
 
-def test_the_fixes_of_a_robot_that_a_challenge_has_displaced_are_distrusted():
+def test_the_fixes_of_a_robot_that_a_verification_has_displaced_are_distrusted():
     checkpoint, _, (r1, r2, _) = tracked_team()
     after = settle_disputes(replace(checkpoint, displaced=frozenset([r1])), FixTests([source(r1), source(r2)]), 60.0)
     assert after.world.sources.distrusted == {"r1": checkpoint.stamp}

@@ -11,7 +11,7 @@ from dgorl import Configuration
 from dgorl.estimator.events import Event, EventKind, collect_events
 from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, Record, Robots, State
-from dgorl.estimator.integrity.life_cycle.trial import Trial
+from dgorl.estimator.integrity.life_cycle.schedule import VerificationSchedule
 from dgorl.estimator.optimization.graph.component import PoseSequence, Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
@@ -94,17 +94,19 @@ def test_a_removal_spares_the_hypotheses_and_the_lone_tracks_of_others():
     assert (after.hypothesis_sets, after.alone) == ((others,), alone[:1])
 
 
-def test_members_of_a_track_are_on_trial_unless_their_poses_were_given():
+def test_members_of_a_track_are_tentative_unless_their_poses_were_given():
     checkpoint, view, (r1, r2, r3) = tracked_team()
     assert find_given(Step.at(view, 10.0)) == {r1, r2, r3, WORLD_KEY}
     gone = SegmentKey("r4", 0, 0.0)
-    before = replace(checkpoint, robots=Robots({r3: Record(State.UNCONFIRMED), gone: Record(State.PROVEN)}))
+    before = replace(checkpoint, robots=Robots({r3: Record(State.UNVERIFIED), gone: Record(State.CONFIRMED)}))
     assert states(report_members(before, {r1, gone})) == ["PROVEN", "ON_TRIAL", "ON_TRIAL", "SEARCHED"]
 
 
-def test_a_robot_that_a_fix_has_placed_is_unconfirmed():
+def test_a_robot_that_a_fix_has_placed_is_unverified():
     checkpoint, _, (_, r2, _) = tracked_team()
-    track = checkpoint.tracks[0].with_sources([(r2, True)]).with_pose_origins([r2], by_operator=False, are_awaited=True)
+    track = (
+        checkpoint.tracks[0].with_sources([(r2, True)]).with_pose_origins([r2], by_operator=False, are_unverified=True)
+    )
     assert states(report_members(replace(checkpoint, tracks=(track,)), set())) == ["PROVEN", "UNCONFIRMED", "PROVEN"]
 
 
@@ -122,47 +124,51 @@ def test_only_a_fault_that_lasts_removes_a_robot():
 
 def doubted(checkpoint, given=frozenset()):
     after = report_doubts(checkpoint, given, Step.at(tracked_team()[1], checkpoint.stamp))
-    return {key.robot: each.trial for key, each in after.robots.records.items() if each.state is not State.PROVEN}
+    return {key.robot: each.schedule for key, each in after.robots.records.items() if each.state is not State.CONFIRMED}
 
 
-def test_an_accident_or_a_suspicion_makes_a_challenge_due():
+def test_an_accident_or_a_suspicion_makes_a_verification_due():
     checkpoint, _, (_, r2, _) = tracked_team()
     assert not doubted(checkpoint)
-    assert doubted(replace(checkpoint, accidents={"r3": ACCIDENT})) == {"r3": Trial(5.0)}
-    assert doubted(with_record(checkpoint, r2, State.SUSPECTED, 3.0, Trial(35.0, 35.0))) == {"r2": Trial(5.0)}
+    assert doubted(replace(checkpoint, accidents={"r3": ACCIDENT})) == {"r3": VerificationSchedule(5.0)}
+    assert doubted(with_record(checkpoint, r2, State.SUSPECTED, 3.0, VerificationSchedule(35.0, 35.0))) == {
+        "r2": VerificationSchedule(5.0)
+    }
 
 
-def test_a_mismatch_makes_all_challenges_due():
+def test_a_mismatch_makes_all_verifications_due():
     checkpoint, _, _ = tracked_team()
     track = replace(checkpoint.tracks[0], misfit=(100.0, 10.0))
-    assert doubted(replace(checkpoint, tracks=(track,))) == dict.fromkeys(("r1", "r2", "r3"), Trial(5.0, 0.0, 5.0))
+    assert doubted(replace(checkpoint, tracks=(track,))) == dict.fromkeys(
+        ("r1", "r2", "r3"), VerificationSchedule(5.0, 0.0, 5.0)
+    )
 
 
 def test_rejected_ranges_question_only_given_poses():
     checkpoint, _, (r1, _, _) = tracked_team()
     assert not doubted(checkpoint, {r1})
     track = replace(checkpoint.tracks[0], left_out=SimpleNamespace(rows=[0]))
-    assert doubted(replace(checkpoint, tracks=(track,)), {r1}) == {"r1": Trial(5.0)}
+    assert doubted(replace(checkpoint, tracks=(track,)), {r1}) == {"r1": VerificationSchedule(5.0)}
 
 
-def test_a_trial_advances_only_while_the_robots_move_relative_to_each_other():
+def test_a_schedule_advances_only_while_the_robots_move_relative_to_each_other():
     checkpoint, _, (r1, _, _) = tracked_team()
-    on_trial = with_record(checkpoint, r1, State.ON_TRIAL, -inf, Trial(15.0, 15.0))
-    assert doubted(on_trial) == {"r1": Trial(20.0, 15.0)}
+    tentative = with_record(checkpoint, r1, State.TENTATIVE, -inf, VerificationSchedule(15.0, 15.0))
+    assert doubted(tentative) == {"r1": VerificationSchedule(20.0, 15.0)}
     (track,) = checkpoint.tracks
     same = dict.fromkeys(track.component.segments, track.paths[r1])
-    assert doubted(replace(on_trial, tracks=(replace(track, paths=same),))) == {"r1": Trial(15.0, 15.0)}
+    assert doubted(replace(tentative, tracks=(replace(track, paths=same),))) == {"r1": VerificationSchedule(15.0, 15.0)}
 
 
 @pytest.mark.parametrize(("restarted_at", "is_recent"), [(4.9, False), (5.0, True), (9.5, True), (10.0, False)])
-def test_a_restart_begins_the_trial_again(monkeypatch, restarted_at, is_recent):
+def test_a_restart_begins_the_schedule_again(monkeypatch, restarted_at, is_recent):
     checkpoint, view, (r1, _, _) = tracked_team()
     step = Step.at(view, 10.0)
     segments = {**step.segments, r1: SimpleNamespace(core=SimpleNamespace(restarts=[restarted_at]))}
     monkeypatch.setattr(tracked, "_find_tested", lambda *_: set())
-    proven = with_record(checkpoint, r1, State.PROVEN, -inf, Trial(35.0, 35.0))
-    record = report_doubts(proven, set(), replace(step, segments=segments)).robots[r1]
-    assert record == (Record(State.ON_TRIAL) if is_recent else proven.robots[r1])
+    confirmed = with_record(checkpoint, r1, State.CONFIRMED, -inf, VerificationSchedule(35.0, 35.0))
+    record = report_doubts(confirmed, set(), replace(step, segments=segments)).robots[r1]
+    assert record == (Record(State.TENTATIVE) if is_recent else confirmed.robots[r1])
 
 
 def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
@@ -188,8 +194,8 @@ def test_a_coarse_pose_ends_with_an_accident_or_a_fault(cause):
     assert [each.members for each in after.coasting] == ([] if cause else [track.members])
 
 
-@pytest.mark.parametrize("state", [State.PROVEN, State.UNCONFIRMED, State.SUSPECTED])
-def test_the_pose_of_a_suspected_robot_is_not_saved_and_an_unconfirmed_one_is_marked(state):
+@pytest.mark.parametrize("state", [State.CONFIRMED, State.UNVERIFIED, State.SUSPECTED])
+def test_the_pose_of_a_suspected_robot_is_not_saved_and_an_unverified_one_is_marked(state):
     checkpoint, view, (_, r2, _) = tracked_team()
     (saved,) = save_state(with_record(checkpoint, r2, state), view, 0.0, has_fixes=False).components
     kept = [0, 2] if state is State.SUSPECTED else [0, 1, 2]
@@ -197,9 +203,7 @@ def test_the_pose_of_a_suspected_robot_is_not_saved_and_an_unconfirmed_one_is_ma
     rows = [3 * k + axis for k in kept for axis in range(3)]
     assert [(each.name, each.pose) for each in saved.members] == [(f"r{k + 1}", tuple(poses[k])) for k in kept]
     assert saved.covariance == pytest.approx(covariance[rows][:, rows])
-    assert [each.name for each in saved.members if each.is_unconfirmed] == (
-        ["r2"] if state is State.UNCONFIRMED else []
-    )
+    assert [each.name for each in saved.members if each.is_unconfirmed] == (["r2"] if state is State.UNVERIFIED else [])
 
 
 def test_only_the_relative_motion_of_the_last_interval_tests_a_pose():
@@ -208,9 +212,9 @@ def test_only_the_relative_motion_of_the_last_interval_tests_a_pose():
     first, poses = track.paths[keys[0]]
     is_recent = (first + np.arange(len(poses)) >= 10)[:, None]
     paths = {key: PoseSequence(first, poses + is_recent * [5.0 * k, 0.0, 0.0]) for k, key in enumerate(keys)}
-    on_trial = replace(checkpoint, robots=Robots(dict.fromkeys(keys, Record(State.ON_TRIAL))))
-    assert set(doubted(on_trial).values()) == {Trial(5.0)}
-    assert set(doubted(replace(on_trial, tracks=(replace(track, paths=paths),))).values()) == {Trial()}
+    tentative = replace(checkpoint, robots=Robots(dict.fromkeys(keys, Record(State.TENTATIVE))))
+    assert set(doubted(tentative).values()) == {VerificationSchedule(5.0)}
+    assert set(doubted(replace(tentative, tracks=(replace(track, paths=paths),))).values()) == {VerificationSchedule()}
 
 
 def test_a_saved_state_has_the_jumps_the_sources_and_the_calibration_of_absent_robots():

@@ -57,7 +57,7 @@ def test_a_lone_robot_is_searched_for_again_and_keeps_a_coarse_pose(monkeypatch)
     after = part_components(replace(checkpoint, hypothesis_sets=(hypotheses_about(track, [r1, r2]),)), view)
     assert [each.members for each in after.tracks] == [(r1, r2, WORLD_KEY)]
     assert not after.hypothesis_sets
-    assert [after.robots[key].state for key in (r1, r2, r3)] == [State.PROVEN, State.PROVEN, State.SEARCHED]
+    assert [after.robots[key].state for key in (r1, r2, r3)] == [State.CONFIRMED, State.CONFIRMED, State.SEARCHED]
     assert {after.robots[key].parted_at for key in (r1, r2, r3)} == {10.0}
     coarse = {(each.reference, each.robot): each.pose for each in find_coarse_poses(after, view)}
     assert coarse.keys() == {(r1, r2), (r1, r3), (r2, r3)}

@@ -1,4 +1,4 @@
-"""Which robots are challenged, and what follows if their solution loses."""
+"""Which robots are verified, and what follows if their solution loses."""
 
 from dataclasses import replace
 from math import inf
@@ -6,18 +6,18 @@ from math import inf
 import numpy as np
 import pytest
 
-from dgorl.estimator.expansion.challenge import Contradiction
+from dgorl.estimator.expansion.verification import Contradiction
 from dgorl.estimator.integrity.life_cycle.robots import Record, Robots, State
-from dgorl.estimator.integrity.life_cycle.trial import Trial
+from dgorl.estimator.integrity.life_cycle.schedule import VerificationSchedule
 from dgorl.estimator.optimization.graph.component import Component, PoseSequence, Step
-from dgorl.estimator.pipeline.steps import verify as challenges
-from dgorl.estimator.pipeline.steps.verify import choose_robots, report_contradiction, run_challenges
+from dgorl.estimator.pipeline.steps import verify as verify_step
+from dgorl.estimator.pipeline.steps.verify import choose_robots, report_contradiction, run_verifications
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from tests.support.checkpoints import hypotheses_about, tracked_team
 
-PROVEN = Record(State.PROVEN)
-DUE = Record(State.ON_TRIAL, -inf, Trial(5.0))
+CONFIRMED = Record(State.CONFIRMED)
+DUE = Record(State.TENTATIVE, -inf, VerificationSchedule(5.0))
 
 
 def team(*records, has_world=True):
@@ -31,51 +31,51 @@ def contradiction_of(track, displaced):
     return Contradiction(hypotheses_about(track, track.component.segments), frozenset(displaced))
 
 
-def challenged(monkeypatch, checkpoint, is_won, given=()):
-    """Return the checkpoint after a challenge that displaces all robots or none, and the options of each one run."""
+def verified(monkeypatch, checkpoint, is_won, given=()):
+    """Return the checkpoint after a verification that displaces all robots or none, and the options of each one run."""
     (track,) = checkpoint.tracks
     calls = []
 
-    def challenge(*_, **options):
+    def verify(*_, **options):
         calls.append(options)
         return None if is_won else contradiction_of(track, track.component.segments)
 
-    monkeypatch.setattr(challenges, "challenge", challenge)
-    return run_challenges(checkpoint, set(given), Step.at(tracked_team()[1], 10.0), Failures()), calls
+    monkeypatch.setattr(verify_step, "verify", verify)
+    return run_verifications(checkpoint, set(given), Step.at(tracked_team()[1], 10.0), Failures()), calls
 
 
-def test_a_newcomer_is_challenged_and_cannot_take_the_proven_robots_with_it(monkeypatch):
-    checkpoint, keys = team(PROVEN, PROVEN, DUE)
-    after, _ = challenged(monkeypatch, checkpoint, is_won=False)
+def test_a_newcomer_is_verified_and_cannot_take_the_confirmed_robots_with_it(monkeypatch):
+    checkpoint, keys = team(CONFIRMED, CONFIRMED, DUE)
+    after, _ = verified(monkeypatch, checkpoint, is_won=False)
     assert after.components[0].segments == keys[:2]
     assert after.robots[keys[2]] == Record()
 
 
-@pytest.mark.parametrize("record", [Record(State.PROVEN, -inf, Trial(5.0)), Record(State.ON_TRIAL)])
-def test_neither_proven_nor_untested_robots_are_challenged(monkeypatch, record):
-    assert challenged(monkeypatch, team(PROVEN, PROVEN, record)[0], is_won=False)[1] == []
+@pytest.mark.parametrize("record", [Record(State.CONFIRMED, -inf, VerificationSchedule(5.0)), Record(State.TENTATIVE)])
+def test_neither_confirmed_nor_untested_robots_are_verified(monkeypatch, record):
+    assert verified(monkeypatch, team(CONFIRMED, CONFIRMED, record)[0], is_won=False)[1] == []
 
 
-def test_robots_that_all_have_known_poses_are_not_challenged(monkeypatch):
+def test_robots_that_all_have_known_poses_are_not_verified(monkeypatch):
     checkpoint, keys = team(DUE, DUE, DUE)
-    assert challenged(monkeypatch, checkpoint, is_won=True, given=keys)[1] == []
-    assert challenged(monkeypatch, checkpoint, is_won=True, given=keys[:2])[1] == [{"is_given_up": False}]
+    assert verified(monkeypatch, checkpoint, is_won=True, given=keys)[1] == []
+    assert verified(monkeypatch, checkpoint, is_won=True, given=keys[:2])[1] == [{"is_given_up": False}]
 
 
 def test_a_long_mismatch_of_any_robot_gives_up_the_solution(monkeypatch):
-    checkpoint, _ = team(PROVEN, DUE, Record(State.ON_TRIAL, -inf, Trial(5.0, 0.0, 30.0)))
-    assert challenged(monkeypatch, checkpoint, is_won=True)[1] == [{"is_given_up": True}]
+    checkpoint, _ = team(CONFIRMED, DUE, Record(State.TENTATIVE, -inf, VerificationSchedule(5.0, 0.0, 30.0)))
+    assert verified(monkeypatch, checkpoint, is_won=True)[1] == [{"is_given_up": True}]
 
 
-def test_a_robot_is_proven_by_its_last_challenge(monkeypatch):
-    checkpoint, keys = team(PROVEN, DUE, Record(State.ON_TRIAL, -inf, Trial(35.0, 15.0)))
-    after, _ = challenged(monkeypatch, checkpoint, is_won=True)
-    assert [after.robots[key].state for key in keys] == [State.PROVEN, State.ON_TRIAL, State.PROVEN]
-    assert after.robots[keys[1]].trial == Trial(5.0, 5.0)
+def test_a_robot_is_confirmed_by_its_last_verification(monkeypatch):
+    checkpoint, keys = team(CONFIRMED, DUE, Record(State.TENTATIVE, -inf, VerificationSchedule(35.0, 15.0)))
+    after, _ = verified(monkeypatch, checkpoint, is_won=True)
+    assert [after.robots[key].state for key in keys] == [State.CONFIRMED, State.TENTATIVE, State.CONFIRMED]
+    assert after.robots[keys[1]].schedule == VerificationSchedule(5.0, 5.0)
 
 
-def test_proven_robots_keep_their_calibration_if_a_newcomer_is_displaced():
-    checkpoint, keys = team(PROVEN, PROVEN, DUE)
+def test_confirmed_robots_keep_their_calibration_if_a_newcomer_is_displaced():
+    checkpoint, keys = team(CONFIRMED, CONFIRMED, DUE)
     (track,) = checkpoint.tracks
     after = report_contradiction(checkpoint, track, contradiction_of(track, keys[1:]))
     assert after.displaced == {keys[2]}
@@ -84,8 +84,8 @@ def test_proven_robots_keep_their_calibration_if_a_newcomer_is_displaced():
     assert kept.values == pytest.approx(track.estimate.values_of(kept.parameters), abs=0.01)
 
 
-def test_without_two_proven_robots_the_hypotheses_replace_the_track_and_its_verdicts():
-    checkpoint, keys = team(PROVEN, DUE, DUE, has_world=False)
+def test_without_two_confirmed_robots_the_hypotheses_replace_the_track_and_its_verdicts():
+    checkpoint, keys = team(CONFIRMED, DUE, DUE, has_world=False)
     (track,) = checkpoint.tracks
     blamed = SegmentKey("r4", 0, 0.0)
     searched = hypotheses_about(replace(track, paths={**track.paths, blamed: track.paths[keys[0]]}), [*keys, blamed])
@@ -117,16 +117,16 @@ def test_the_world_stays_with_the_robots_on_which_both_solutions_agree():
         assert {"range_bias", "speed_scale"} & {each.name for each in calibration.parameters} == {"speed_scale"}
 
 
-def test_a_team_that_needs_no_challenge_does_not_keep_another_from_it(monkeypatch):
-    checkpoint, (r1, r2, r3) = team(PROVEN, PROVEN, DUE)
+def test_a_team_that_needs_no_verification_does_not_keep_another_from_it(monkeypatch):
+    checkpoint, (r1, r2, r3) = team(CONFIRMED, CONFIRMED, DUE)
     tracks = tuple(checkpoint.tracks[0].without(keys) for keys in ([r3], [r1, r2]))
-    monkeypatch.setattr(challenges, "challenge", lambda *_, **__: None)
-    after = run_challenges(replace(checkpoint, tracks=tracks), set(), Step.at(tracked_team()[1], 10.0), Failures())
-    assert after.robots[r3].trial == Trial(5.0, 5.0)
+    monkeypatch.setattr(verify_step, "verify", lambda *_, **__: None)
+    after = run_verifications(replace(checkpoint, tracks=tracks), set(), Step.at(tracked_team()[1], 10.0), Failures())
+    assert after.robots[r3].schedule == VerificationSchedule(5.0, 5.0)
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_large_team_is_challenged_around_a_robot_that_is_due(seed):
+def test_a_large_team_is_verified_around_a_robot_that_is_due(seed):
     keys = [SegmentKey(f"r{k:02}", 0, 0.0) for k in range(30)]
     row = Component({key: PoseSequence(0, np.array([[k, 0.0, 0.0]])) for k, key in enumerate(keys)})
     assert set(choose_robots(row, keys[-1:], seed)) == set(keys[-8:])

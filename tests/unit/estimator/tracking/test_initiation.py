@@ -44,12 +44,12 @@ def test_only_what_a_proposal_has_ignored_widens_it(origin, changes, variances):
     assert [prior.keyframe for prior in track.priors] == ([20] if origin is Origin.SAVED_STATE else [])
 
 
-@pytest.mark.parametrize("is_awaited", [False, True])
-def test_poses_from_fixes_can_await_the_ranges(is_awaited):
+@pytest.mark.parametrize("is_unverified", [False, True])
+def test_poses_from_fixes_can_be_unverified(is_unverified):
     _, view, (r1, _, _) = tracked_team()
-    track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_awaited=is_awaited))
+    track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_unverified=is_unverified))
     assert [each.key for each in track.fix_tests.accepted] == [r1]
-    assert track.unconfirmed == ({r1} if is_awaited else set())
+    assert track.unverified == ({r1} if is_unverified else set())
 
 
 def test_a_refusal_is_logged_with_its_reason(monkeypatch, caplog):
@@ -124,7 +124,7 @@ def merged_by_fixes(sigmas, distrusted=(), has_ranges=True):
     step = Step.at(team.history.view, 2.0)
     tracks = merge_by_fixes(step, (), list(step.segments), distrusted, lambda track: track)
     names = [[key.robot for key in track.component.segments] for track in tracks]
-    return names, sorted(key.robot for track in tracks for key in track.unconfirmed)
+    return names, sorted(key.robot for track in tracks for key in track.unverified)
 
 
 def test_fixes_merge_robots_through_the_world_and_the_ranges_must_confirm_them():
@@ -167,7 +167,7 @@ def test_a_team_joins_the_world_at_the_fix_of_one_member_and_keeps_its_shape(fix
     assert after[1][rows, rows].diagonal() == pytest.approx(2 * np.square([0.2, 0.2, 0.05]), rel=0.1)
     assert pair_relative(*after, 0, 2)[1] == pytest.approx(pair_relative(*before, 0, 2)[1], rel=0.05, abs=1e-3)
     assert merged.priors[-1].information.diagonal() == pytest.approx(0.5 / np.square([0.2, 0.2, 0.05]))
-    assert not merged.unconfirmed
+    assert not merged.unverified
 
 
 @pytest.mark.parametrize(

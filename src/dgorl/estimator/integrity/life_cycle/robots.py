@@ -13,21 +13,21 @@ from math import inf
 from typing import NamedTuple
 
 from dgorl.estimator.events import EventKind, report
-from dgorl.estimator.integrity.life_cycle.trial import Trial
+from dgorl.estimator.integrity.life_cycle.schedule import VerificationSchedule
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.runtime.deferred import cached
 
 
 class State(Enum):
-    """How far a robot is trusted."""
+    """How far a robot is trusted. Events spell a state by its first name."""
 
     SEARCHED = auto()
     """No track has it. Every segment begins here."""
-    ON_TRIAL = auto()
-    """It is tracked, and challenges test its pose."""
-    PROVEN = auto()
-    """It is tracked, and needs no challenge."""
-    UNCONFIRMED = auto()
+    ON_TRIAL = TENTATIVE = auto()
+    """It is tracked, and verifications test its pose."""
+    PROVEN = CONFIRMED = auto()
+    """It is tracked, and needs no verification."""
+    UNCONFIRMED = UNVERIFIED = auto()
     """It is tracked, but not located, because its pose rests on a restart or on a fix alone."""
     SUSPECTED = auto()
     """It is tracked, but not located, and its measurements are only tested."""
@@ -38,19 +38,19 @@ class State(Enum):
 
 
 class Evidence(Enum):
-    """What a test can report about a robot."""
+    """What a test can report about a robot. Events spell it by its first name."""
 
     ADMITTED = auto()
     """A track has it."""
     PASSED = auto()
-    """It has passed its last challenge."""
+    """It has passed its last verification."""
     KNOWN = auto()
     """A track has it from a known initial pose, which no search has chosen."""
     DOUBT = auto()
     """It has had an accident, or the innovations of its component are too large."""
-    AWAITED = auto()
+    AWAITED = UNVERIFIED = auto()
     """It is switched off, has restarted, or has its pose from a fix."""
-    CONFIRMED = auto()
+    CONFIRMED = RANGES_AGREE = auto()
     """Its ranges agree with that pose."""
     FAULT = auto()
     """The tracker's fault test blames it."""
@@ -63,7 +63,7 @@ class Evidence(Enum):
     UNFIT_LASTS = auto()
     """It has not fitted at several checkpoints in a row."""
     CONTRADICTED = auto()
-    """A challenge, its fixes or the checks of its gyro have shown that its pose is wrong."""
+    """A verification, its fixes or the checks of its gyro have shown that its pose is wrong."""
     UNSUPPORTED = auto()
     """What was concluded about it rests on a pose that is wrong."""
     LEFT = auto()
@@ -72,19 +72,19 @@ class Evidence(Enum):
     """It lies outside the estimated neighborhood."""
 
 
-TRACKED = frozenset({State.ON_TRIAL, State.PROVEN, State.UNCONFIRMED, State.SUSPECTED})
+TRACKED = frozenset({State.TENTATIVE, State.CONFIRMED, State.UNVERIFIED, State.SUSPECTED})
 _FAULTY = frozenset({State.RELOCALIZING, State.EXCLUDED})
 _UNTRACKED = _FAULTY | {State.SEARCHED}
 
 _ROWS: tuple[tuple[Collection[State], Evidence, State], ...] = (
-    (_UNTRACKED, Evidence.ADMITTED, State.ON_TRIAL),
-    (_UNTRACKED, Evidence.KNOWN, State.PROVEN),
-    ({State.ON_TRIAL}, Evidence.PASSED, State.PROVEN),
-    ({State.PROVEN}, Evidence.DOUBT, State.ON_TRIAL),
-    ({State.ON_TRIAL, State.PROVEN}, Evidence.AWAITED, State.UNCONFIRMED),
-    ({State.UNCONFIRMED}, Evidence.CONFIRMED, State.ON_TRIAL),
+    (_UNTRACKED, Evidence.ADMITTED, State.TENTATIVE),
+    (_UNTRACKED, Evidence.KNOWN, State.CONFIRMED),
+    ({State.TENTATIVE}, Evidence.PASSED, State.CONFIRMED),
+    ({State.CONFIRMED}, Evidence.DOUBT, State.TENTATIVE),
+    ({State.TENTATIVE, State.CONFIRMED}, Evidence.UNVERIFIED, State.UNVERIFIED),
+    ({State.UNVERIFIED}, Evidence.RANGES_AGREE, State.TENTATIVE),
     (TRACKED, Evidence.FAULT, State.SUSPECTED),
-    ({State.SUSPECTED}, Evidence.FITS, State.ON_TRIAL),
+    ({State.SUSPECTED}, Evidence.FITS, State.TENTATIVE),
     ({State.SUSPECTED}, Evidence.FAULT_LASTS, State.RELOCALIZING),
     (_FAULTY, Evidence.UNFIT, State.EXCLUDED),
     ({State.SEARCHED}, Evidence.UNFIT_LASTS, State.EXCLUDED),
@@ -107,7 +107,7 @@ class Record(NamedTuple):
     state: State = State.SEARCHED
     since: float = -inf
     """The onset of a suspected fault. After a fault, it is the time from which the robot's data is used."""
-    trial: Trial = Trial()
+    schedule: VerificationSchedule = VerificationSchedule()
     unfit_checkpoints: int = 0
     """At how many checkpoints in a row it has not fitted the search."""
     parted_at: float = -inf
@@ -120,7 +120,7 @@ class Record(NamedTuple):
             return self
         since = self.since if since is None else since
         if state not in TRACKED:
-            return self._replace(state=state, since=since, trial=Trial())
+            return self._replace(state=state, since=since, schedule=VerificationSchedule())
         return self._replace(state=state, since=since, unfit_checkpoints=0)
 
 

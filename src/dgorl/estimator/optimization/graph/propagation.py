@@ -129,7 +129,7 @@ class TeamState:
     tags: Tags | None = None
     stalled: frozenset[SegmentKey] = frozenset()
     """The members that more likely stand than move as their wheels report."""
-    unconfirmed: frozenset[SegmentKey] = frozenset()
+    unverified: frozenset[SegmentKey] = frozenset()
     """The members that are switched off, or whose pose no measurements have confirmed since then."""
 
     @cached_property

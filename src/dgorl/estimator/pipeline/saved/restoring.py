@@ -57,7 +57,7 @@ def plan_restoration(state: SavedState, configuration: Configuration, now: float
 
 
 def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Checkpoint:
-    """Return the first checkpoint. Its robots are on trial, and every pose counts as a jump."""
+    """Return the first checkpoint. Its robots are tentative, and every pose counts as a jump."""
     state = restoration.state
     stamp = restoration.stamp
     # Sensors hardly drift while they are switched off, so the calibration counts as new.

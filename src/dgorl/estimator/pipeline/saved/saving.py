@@ -50,7 +50,7 @@ def _save_track(track: Track, checkpoint: Checkpoint, view: MeasurementView) -> 
     poses, covariance = track.graph_state(view)
 
     def save_member(key: SegmentKey, pose: Array) -> SavedMember:
-        is_unconfirmed = checkpoint.robots[key].state is State.UNCONFIRMED and not view.core_of(key).is_off(now)
+        is_unconfirmed = checkpoint.robots[key].state is State.UNVERIFIED and not view.core_of(key).is_off(now)
         sources = tuple(each.has_heading for each in track.fix_tests.accepted if each.key == key)
         return SavedMember(
             key.robot, key.epoch, tuple(pose.tolist()), view.seen_until(key, now), is_unconfirmed, sources

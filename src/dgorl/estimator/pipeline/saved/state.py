@@ -21,7 +21,7 @@ class SavedMember:
     pose: tuple[float, float, float]
     seen_until: float
     is_unconfirmed: bool = False
-    """Whether it is switched on, but no ranges have confirmed its pose yet."""
+    """Whether it is switched on, but its pose is still unverified."""
     sources: tuple[bool, ...] = ()
     """For each source of its fixes that agrees with the world frame, whether it has a heading."""
 

@@ -66,12 +66,14 @@ def calibrate(checkpoint: Checkpoint, view: MeasurementView, *, searches: bool =
 
 
 def remember_calibration(checkpoint: Checkpoint) -> Checkpoint:
-    """Return a checkpoint that remembers the calibration of its proven robots, and forgets that of faulty ones."""
+    """Return a checkpoint that remembers the calibration of its confirmed robots, and forgets that of faulty ones."""
     faulty = {key.robot for key in checkpoint.robots.valid_from}
     learned = {robot: each for robot, each in checkpoint.learned.items() if robot not in faulty}
     for track in checkpoint.tracks:
-        proven = (key.robot for key in track.members if checkpoint.robots[key].state is State.PROVEN and not key.beacon)
-        learned |= dict.fromkeys(proven, Learned(checkpoint.stamp, track.estimate))
+        confirmed = (
+            key.robot for key in track.members if checkpoint.robots[key].state is State.CONFIRMED and not key.beacon
+        )
+        learned |= dict.fromkeys(confirmed, Learned(checkpoint.stamp, track.estimate))
     return replace(checkpoint, learned=learned)
 
 

@@ -57,8 +57,8 @@ def _find_refuted_frames(
         places = (place for key in sorted(keys) for place in list_places(records[key]))
         if add_crossings(PoseRecord(), places, checkpoint.stamp).stance_of(Witness.WALLS) is Stance.REFUTES:
             return keys
-    proven = checkpoint.robots.in_state(State.PROVEN).keys()
-    anchored = {key for key in proven if records[key].is_supported_by(Witness.ANCHORS)}
+    confirmed = checkpoint.robots.in_state(State.CONFIRMED).keys()
+    anchored = {key for key in confirmed if records[key].is_supported_by(Witness.ANCHORS)}
     return {key for key in keys & (sources | anchored) if records[key].stance_of(Witness.WALLS) is Stance.REFUTES}
 
 

@@ -83,7 +83,7 @@ def side_with_source(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float],
         return checkpoint
     (source,) = sources
     onset = onsets[source]
-    proven = checkpoint.robots.in_state(State.PROVEN).keys() - onsets.keys()
-    if on_map & proven or is_stationary(step.segments[source], onset - _ONSET_S, onset + _ONSET_S / 2):
+    confirmed = checkpoint.robots.in_state(State.CONFIRMED).keys() - onsets.keys()
+    if on_map & confirmed or is_stationary(step.segments[source], onset - _ONSET_S, onset + _ONSET_S / 2):
         return checkpoint
     return remove_robots(checkpoint, set(track.component.segments), Evidence.UNSUPPORTED, lasted_s=step.now - onset)

@@ -11,7 +11,7 @@ from math import dist
 from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.formation.contacts import contacts
 from dgorl.estimator.integrity.life_cycle.robots import TRACKED, Evidence, Record, Robots, State
-from dgorl.estimator.integrity.life_cycle.trial import Trial
+from dgorl.estimator.integrity.life_cycle.schedule import VerificationSchedule
 from dgorl.estimator.optimization.graph.component import Step, find_links
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
@@ -50,10 +50,10 @@ def find_given(step: Step) -> set[SegmentKey]:
 def report_members(checkpoint: Checkpoint, given: Set[SegmentKey]) -> Checkpoint:
     """Report which robots the tracks have gained and lost, and which of them await a confirmation."""
     members = {key for track in checkpoint.tracks for key in track.component.segments}
-    awaited = {key for track in checkpoint.tracks for key in track.unconfirmed}
+    unverified = {key for track in checkpoint.tracks for key in track.unverified}
     robots = checkpoint.robots.after(Evidence.LEFT, checkpoint.robots.in_state(*TRACKED).keys() - members)
     robots = robots.after(Evidence.KNOWN, members & given).after(Evidence.ADMITTED, members)
-    robots = robots.after(Evidence.AWAITED, awaited).after(Evidence.CONFIRMED, members - awaited)
+    robots = robots.after(Evidence.UNVERIFIED, unverified).after(Evidence.RANGES_AGREE, members - unverified)
     return replace(checkpoint, robots=robots)
 
 
@@ -74,7 +74,7 @@ def report_faults(
 
 
 def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) -> Checkpoint:
-    """Advance the trial of each tracked robot. It begins again after a doubt or a restart."""
+    """Advance the verification schedule of each tracked robot. It begins again after a doubt or a restart."""
     records = {}
     numbers = {}
     for track in checkpoint.tracks:
@@ -84,9 +84,9 @@ def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) ->
         for key in (key for key in track.component.segments if not key.beacon):
             record = checkpoint.robots[key]
             if has_restarted := _has_restarted(step, key):  # It may have been moved.
-                record = record.after(Evidence.DOUBT)._replace(trial=Trial())
+                record = record.after(Evidence.DOUBT)._replace(schedule=VerificationSchedule())
             record = record._replace(
-                trial=record.trial.after_interval(is_tested=key in tested, is_mismatch=is_mismatch)
+                schedule=record.schedule.after_interval(is_tested=key in tested, is_mismatch=is_mismatch)
             )
             # A wrong known pose makes ranges look blocked from the start.
             is_questioned = key in given and len(track.left_out.rows) > 0
@@ -104,7 +104,7 @@ def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) ->
 
 
 def _doubt(record: Record) -> Record:
-    return record.after(Evidence.DOUBT)._replace(trial=record.trial.after_doubt())
+    return record.after(Evidence.DOUBT)._replace(schedule=record.schedule.after_doubt())
 
 
 def _has_restarted(step: Step, key: SegmentKey) -> bool:
@@ -113,8 +113,8 @@ def _has_restarted(step: Step, key: SegmentKey) -> bool:
 
 
 def _find_tested(track: Track, robots: Robots, step: Step) -> set[SegmentKey]:
-    """Return the members that have moved relative to one that measures them, if any robot is not proven."""
-    if all(key.beacon or robots[key].state is State.PROVEN for key in track.component.segments):
+    """Return the members that have moved relative to one that measures them, if any robot is not confirmed."""
+    if all(key.beacon or robots[key].state is State.CONFIRMED for key in track.component.segments):
         return set()
     since = step.now - CHECKPOINT_INTERVAL
     recent = clip(track.paths, round(since * KEYFRAMES_PER_SECOND))

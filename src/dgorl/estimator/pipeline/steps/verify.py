@@ -1,9 +1,9 @@
-"""Runs the challenges that are due at a checkpoint (see ``expansion.challenge``), and reports their results.
+"""Runs the verifications that are due at a checkpoint (see ``expansion.verification``), and reports their results.
 
-A robot on trial is challenged after 5, 15 and 35 s, and is then proven. A challenge cannot displace proven robots as
-long as their component has two. A suspicion, an accident or the reason code ``model_mismatch`` is a doubt, which brings
-a challenge at once. After 30 s of mismatch, the result of the search replaces the solution in any case. Beacons take no
-part in a challenge, and RSSI alone cannot decide one in 30 s.
+A tentative robot is verified after 5, 15 and 35 s, and is then confirmed. A verification cannot displace confirmed
+robots as long as their component has two. A suspicion, an accident or the reason code ``model_mismatch`` is a doubt,
+which brings a verification at once. After 30 s of mismatch, the result of the search replaces the solution in any case.
+Beacons take no part in a verification, and RSSI alone cannot decide one in 30 s.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from dataclasses import replace
 from random import Random
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.expansion.challenge import Contradiction, challenge
 from dgorl.estimator.expansion.own_calibration import without_own
 from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.expansion.verification import Contradiction, verify
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, Robots, State
 from dgorl.estimator.optimization.graph.component import Component, Step, nearest_segments
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
@@ -27,37 +27,37 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.track import Track
 
 
-def run_challenges(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step, failures: Failures) -> Checkpoint:
-    """Challenge the robots that are due. ``given`` holds those with known initial poses."""
+def run_verifications(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step, failures: Failures) -> Checkpoint:
+    """Verify the robots that are due. ``given`` holds those with known initial poses."""
     for track in checkpoint.tracks:
         records = {key: checkpoint.robots[key] for key in track.component.segments if not key.beacon}
-        due = [key for key, each in records.items() if each.state is not State.PROVEN and each.trial.is_due]
+        due = [key for key, each in records.items() if each.state is not State.CONFIRMED and each.schedule.is_due]
         if not due or given >= records.keys():  # The known poses of all robots would restore the same solution.
             continue
         chosen = choose_robots(track.component, due, step.index)
-        is_given_up = any(each.trial.is_given_up for each in records.values())
-        if found := _challenge_track(step, track, chosen, failures, is_given_up=is_given_up):
+        is_given_up = any(each.schedule.is_given_up for each in records.values())
+        if found := _verify_track(step, track, chosen, failures, is_given_up=is_given_up):
             checkpoint = report_contradiction(checkpoint, track, found)
         checkpoint = replace(checkpoint, robots=_report_passing(checkpoint.robots, chosen))
     robots = checkpoint.robots
-    passed = {key: each.after(Evidence.PASSED) for key, each in robots.records.items() if each.trial.is_passed}
-    numbers = {key: {"tested_s": each.trial.passed_s} for key, each in passed.items()}
+    passed = {key: each.after(Evidence.PASSED) for key, each in robots.records.items() if each.schedule.is_passed}
+    numbers = {key: {"tested_s": each.schedule.passed_s} for key, each in passed.items()}
     return replace(checkpoint, robots=robots.updated(passed, numbers))
 
 
 def _report_passing(robots: Robots, keys: Sequence[SegmentKey]) -> Robots:
-    return robots.updated({key: robots[key]._replace(trial=robots[key].trial.after_passing()) for key in keys})
+    return robots.updated({key: robots[key]._replace(schedule=robots[key].schedule.after_passing()) for key in keys})
 
 
 def report_contradiction(checkpoint: Checkpoint, track: Track, found: Contradiction) -> Checkpoint:
-    """Return the checkpoint in which a track has given way to the result of its challenge.
+    """Return the checkpoint in which a track has given way to the result of its verification.
 
-    The proven robots stay, with their calibration, provided that there are two whose relative pose is thus known.
+    The confirmed robots stay, with their calibration, provided that there are two whose relative pose is thus known.
     """
     members = set(track.component.segments)
-    proven = {key for key in members & checkpoint.robots.in_state(State.PROVEN).keys() if not key.beacon}
-    if len(proven) >= 2:
-        return remove_robots(checkpoint, found.displaced - proven, Evidence.CONTRADICTED)
+    confirmed = {key for key in members & checkpoint.robots.in_state(State.CONFIRMED).keys() if not key.beacon}
+    if len(confirmed) >= 2:
+        return remove_robots(checkpoint, found.displaced - confirmed, Evidence.CONTRADICTED)
     # If the search has not covered the whole track, the world frame stays with the robots on which both agree.
     is_whole = found.hypothesis_set.segments == track.paths.keys()
     if not is_whole and not found.displaced:
@@ -80,17 +80,17 @@ def _without_range_offsets(checkpoint: Checkpoint, track: Track) -> Checkpoint:
     return replace(checkpoint, tracks=tuple(tracks), calibration=checkpoint.calibration.marginal(others))
 
 
-def _challenge_track(
+def _verify_track(
     step: Step, track: Track, chosen: Sequence[SegmentKey], failures: Failures, *, is_given_up: bool
 ) -> Contradiction | None:
     with failures.guard(()), suppress(Undetermined):  # The recent data then contradict nothing.
         _, covariance = track.graph_state(step.view)
-        return challenge(step, Component(track.paths, covariance=covariance), chosen, is_given_up=is_given_up)
+        return verify(step, Component(track.paths, covariance=covariance), chosen, is_given_up=is_given_up)
     return None
 
 
 def choose_robots(component: Component, preferred: Sequence[SegmentKey], seed: int) -> list[SegmentKey]:
-    """Return the robots to challenge: those with current odometry near a random one, ``preferred`` if possible."""
+    """Return the robots to verify: those with current odometry near a random one, ``preferred`` if possible."""
     robots = {key: path for key, path in component.sequences.items() if key in component.segments and not key.beacon}
     newest = max((path.last for path in robots.values()), default=0)
     current = Component({key: path for key, path in robots.items() if path.last == newest})
@@ -98,4 +98,4 @@ def choose_robots(component: Component, preferred: Sequence[SegmentKey], seed: i
     if not centers:
         return []
     center = Random(seed).choice(centers)  # The intervals are regular, so taking turns could skip robots.
-    return list(nearest_segments(current, [center])[: SEARCH.max_challenged_segments])
+    return list(nearest_segments(current, [center])[: SEARCH.max_verified_segments])

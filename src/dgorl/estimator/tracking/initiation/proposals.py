@@ -96,8 +96,8 @@ class Proposal:
     """The members whose fixes give the world frame, each with whether these have a heading."""
     with_own_fix: Sequence[SegmentKey] = ()
     """The members whose world poses come from their own fixes just now."""
-    is_awaited: bool = False
-    """Whether the ranges must confirm these poses."""
+    is_unverified: bool = False
+    """Whether these poses are unverified until the ranges agree."""
     judged_at: float | None = None
     """The measurements up to this time in seconds show which sensors the team has. The default is ``stamp``."""
     accuracies: Sequence[Accuracy] = ()
@@ -118,7 +118,7 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
             by_operator = proposal.origin is Origin.OPERATOR
             _report_admission(proposal)
             return track.with_pose_origins(
-                proposal.with_own_fix, by_operator=by_operator, are_awaited=proposal.is_awaited
+                proposal.with_own_fix, by_operator=by_operator, are_unverified=proposal.is_unverified
             )
         track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
     except Undetermined:
@@ -147,7 +147,7 @@ def _largest_sigma(component: Component) -> float:
 def find_driven(view: MeasurementView, track: Track, now: float) -> set[SegmentKey]:
     """Return the robots of a track that are back from a restart by ``now`` seconds, but whose pose cannot have lasted.
 
-    The others stay in it, and the ranges must confirm them.
+    The others stay in it, and the ranges must agree with them.
     """
     if not view.absences:
         return set()

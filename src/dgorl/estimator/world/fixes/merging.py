@@ -99,7 +99,9 @@ def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: Segmen
     known = with_covariance(step, world) if world else _EMPTY_WORLD
     proposal = _propose(step, component, propagate_fix(step, component, key, fix), known, [own, world])
     if fix.by_operator:  # No further fixes repeat its error, and the ranges only have to confirm relative poses.
-        proposal = replace(proposal, origin=Origin.OPERATOR, optimistic=None, sources=(), is_awaited=world is not None)
+        proposal = replace(
+            proposal, origin=Origin.OPERATOR, optimistic=None, sources=(), is_unverified=world is not None
+        )
     merged = admit(step.view, proposal)
     if isinstance(merged, Refusal):
         raise Undetermined(merged.value)
@@ -157,7 +159,7 @@ def _propose(
     whole = replace(whole, priors=(*whole.priors, prior), covariance=covariance)
 
     # A team that is the first in the world keeps its relative poses, so there is nothing to confirm.
-    is_awaited = bool(known.segments) or len(own.segments) == 1
+    is_unverified = bool(known.segments) or len(own.segments) == 1
     tracks = list(filter(None, before))
     with_own_fix = [key for key, _ in found.sources]
     return Proposal(
@@ -168,5 +170,5 @@ def _propose(
         of_fixes,
         sources=found.sources,
         with_own_fix=with_own_fix,
-        is_awaited=is_awaited,
+        is_unverified=is_unverified,
     )

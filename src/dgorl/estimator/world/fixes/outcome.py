@@ -79,7 +79,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     now = step.now
     second = _Second(step, links)
     sources = before.world.sources
-    proven = robots.in_state(State.PROVEN).keys()
+    confirmed = robots.in_state(State.CONFIRMED).keys()
     current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
     with_fixes = [key for key in current if key.robot in view.fixes]
     new = {key: fix for key in with_fixes if (fix := find_operator_pose(step, key))}
@@ -93,10 +93,12 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
         is_replaced = ruling is not None and ruling.admission not in _WITHOUT_EFFECT
         with refusing_undetermined(Origin.OPERATOR if is_replaced else Origin.FIXES, [key], now):
             if ruling is not None and is_replaced:
-                found = relocate(step, found, key, ruling.fix, proven, second.follow, spares_peers=ruling.spares_peers)
+                found = relocate(
+                    step, found, key, ruling.fix, confirmed, second.follow, spares_peers=ruling.spares_peers
+                )
                 effective.add(key)
             elif fix := find_correction(step, found.tracks, key, sources, second.follow):
-                found = relocate(step, found, key, fix, proven, second.follow)
+                found = relocate(step, found, key, fix, confirmed, second.follow)
                 effective.add(key)
 
     skipped = select_in_world(found.tracks) | robots.excluded

@@ -47,19 +47,19 @@ def relocate(
     before: WorldPoses,
     key: SegmentKey,
     fix: Fix,
-    proven: Set[SegmentKey],
+    confirmed: Set[SegmentKey],
     follow: Follow,
     *,
     spares_peers: bool = False,
 ) -> WorldPoses:
     """Give a robot the world pose of a fix. Its component moves with it, unless its pose in there is in doubt.
 
-    ``proven`` holds the robots whose relative poses the ranges have proven. With ``spares_peers``, the robot moves
-    alone in any case. Raises Undetermined if the tracker fails.
+    ``confirmed`` holds the robots whose relative poses the ranges have confirmed. With ``spares_peers``, the robot
+    moves alone in any case. Raises Undetermined if the tracker fails.
     """
     followed = [follow(track) if key in track.paths or track.component.has_world else track for track in before.tracks]
     own = find_track_of(followed, key)
-    is_alone = own is None or spares_peers or _moves_alone(step, own, key, proven)
+    is_alone = own is None or spares_peers or _moves_alone(step, own, key, confirmed)
     evidence = WorldEvidence.POSE_MOVES_ROBOT if is_alone else WorldEvidence.POSE_MOVES_COMPONENT
     rest = give_up(before._replace(tracks=followed), evidence, key)
     moving = find_track_of(rest.tracks, key)
@@ -84,12 +84,12 @@ def _has_stepped(before: Fix, after: Fix) -> bool:
     return bool(has_turned) or hypot(after.x - before.x, after.y - before.y) > least_m
 
 
-def _moves_alone(step: Step, track: Track, key: SegmentKey, proven: Set[SegmentKey]) -> bool:
+def _moves_alone(step: Step, track: Track, key: SegmentKey, confirmed: Set[SegmentKey]) -> bool:
     """Return whether a robot's new world pose says nothing about those of the other members of its track."""
     keys = track.component.segments
     if len(keys) == 1:
         return False
-    if key in track.unconfirmed or key in track.suspects or any(role.is_surveyed for role in track.model.roles):
+    if key in track.unverified or key in track.suspects or any(role.is_surveyed for role in track.model.roles):
         return True
     covariance = with_covariance(step, track.without_world() or track).covariance
     assert covariance is not None
@@ -98,5 +98,5 @@ def _moves_alone(step: Step, track: Track, key: SegmentKey, proven: Set[SegmentK
     tests = track.fix_tests
     if not {*tests.pose_origins, *(each.key for each in tests.accepted)} - {key}:
         return False
-    rests_on_fix = key in tests.pose_origins and not tests.pose_origins[key].has_moved and key not in proven
+    rests_on_fix = key in tests.pose_origins and not tests.pose_origins[key].has_moved and key not in confirmed
     return rests_on_fix or not any(key in pair for pair in recent_contacts(step.view, step.now))

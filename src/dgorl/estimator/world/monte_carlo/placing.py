@@ -94,7 +94,7 @@ def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held:
             continue
         with refusing_undetermined(Origin.MAP, [key], step.now):
             proposal = propose_world_pose(step, world, _to_world_pose(key, found))
-            merged = admit(step.view, replace(proposal, origin=Origin.MAP, is_awaited=False))
+            merged = admit(step.view, replace(proposal, origin=Origin.MAP, is_unverified=False))
             if isinstance(merged, Track):
                 tracks = (*without_members((each for each in tracks if each is not world), {key}), merged)
     return tracks

@@ -1,4 +1,4 @@
-"""The challenge: a fresh search of the recent data, against which the tracked solution of a component must hold.
+"""Verification: a fresh search of the recent data, against which the tracked solution of a component must hold.
 
 The search takes no prior, NLOS label, exclusion, scale or offset from the tracked solution. That solution is optimized
 on the same graph, with its newest poses held by their covariance. It is contradicted if another optimum has a much
@@ -42,7 +42,7 @@ from dgorl.se2 import Array
 
 
 class Ruling(Enum):
-    """How a challenge ends. Only the last two replace the tracked solution."""
+    """How a verification ends. Only the last two replace the tracked solution."""
 
     SAME_POSES = auto()
     SMALL_GAIN = auto()
@@ -58,7 +58,7 @@ class Contradiction(NamedTuple):
     displaced: frozenset[SegmentKey]
 
 
-def challenge(
+def verify(
     step: Step, component: Component, keys: Sequence[SegmentKey], *, is_given_up: bool = False
 ) -> Contradiction | None:
     """Search for the poses of some robots of an optimized component, and return None if its solution stands.
@@ -66,7 +66,7 @@ def challenge(
     A solution that ``is_given_up`` is replaced whatever the result. Raises Undetermined if a pose is undetermined.
     """
     tracked = step
-    base = floor((step.now - SEARCH.challenge_window_s) * KEYFRAMES_PER_SECOND)
+    base = floor((step.now - SEARCH.verification_window_s) * KEYFRAMES_PER_SECOND)
     view = step.view.with_sensors(_without_prejudice(step.view.sensors))
     step = Step.at(view, step.now)
     since = base / KEYFRAMES_PER_SECOND
@@ -103,7 +103,7 @@ def challenge(
     if displaced:
         price += SEARCH.blocked_nats_per_s * max(_count_blocked(graph, held) - _count_blocked(graph, optima), 0)
     needed = price if displaced else SEARCH.contradiction_nats
-    rule = partial(report, EventKind.CHALLENGE, keys, gain_nats=gain, needed_nats=needed, displaced=len(displaced))
+    rule = partial(report, EventKind.VERIFICATION, keys, gain_nats=gain, needed_nats=needed, displaced=len(displaced))
     if not is_given_up and (not displaced or gain < price):
         rule(Ruling.SMALL_GAIN if displaced else Ruling.SAME_POSES)
         return None
