@@ -95,7 +95,7 @@ SWITCHES: Mapping[str, Switch] = {
         ("creeping",),
     ),
     "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),
-    "particles": Switch("The search on the map", {"pipeline.algorithm_3:search_on_map": _argument(0)}, MAPPED),
+    "particles": Switch("Monte Carlo localization", {"pipeline.algorithm_3:localize_on_map": _argument(0)}, MAPPED),
     "judging": _bypass("The particles' refusal of a merge", "pipeline.steps.expand:passes_map", _always(True), MAPPED),
     "mismatch": Switch(
         "The widening for a mismatch",

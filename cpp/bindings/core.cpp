@@ -177,7 +177,7 @@ nb::object chain_poses(nb::handle start, nb::handle deltas) {
 
 void bind_adders(nb::class_<Graph>& graph);
 void bind_obstacles(nb::module_& m);
-void bind_map_search(nb::module_& m);
+void bind_monte_carlo(nb::module_& m);
 void bind_store(nb::module_& m);
 void bind_window(nb::module_& m);
 void bind_tracking(nb::module_& m);
@@ -243,7 +243,7 @@ void bind(nb::module_& m) {
   bind_obstacles(m);
   bind_store(m);
   bind_window(m);
-  bind_map_search(m);
+  bind_monte_carlo(m);
   bind_border(m);
   bind_tracking(m);
   m.def("chain", &chain_poses, "start"_a, "deltas"_a);

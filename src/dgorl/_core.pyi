@@ -654,7 +654,7 @@ class Cloud:
 
     @property
     def travel(self) -> float:
-        """How far the robot has driven since its search began, in meters."""
+        """How far the robot has driven since its filter began, in meters."""
     @property
     def misfit(self) -> float:
         """By how many nats the particles have recently predicted the walls and the ranges worse than chance."""
@@ -664,8 +664,8 @@ class Cloud:
         """Return the probability of the poses within a distance in meters and an angle in radians of a world pose."""
 
 @final
-class MapSearch:
-    """The measurements from ``low`` to ``now`` seconds of a component with a site, for the search on its map.
+class ParticleFilter:
+    """The measurements from ``low`` to ``now`` seconds of a component with a site, for Monte Carlo localization.
 
     The members with a world pose have their estimated paths, and each searched one has that of its odometry.
     """

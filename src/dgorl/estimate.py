@@ -472,7 +472,7 @@ class WorldVerdict(Deferring):
     reason: str = ""
     resolve_by: str = ""
     candidates: tuple[WorldCandidate, ...] = ()
-    """Where the search on the site map suspects the robot, the likeliest first. It is empty if there is a ``pose``."""
+    """Where Monte Carlo localization suspects the robot, the likeliest first. It is empty if there is a ``pose``."""
 
 
 @restorable

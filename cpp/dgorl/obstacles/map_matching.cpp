@@ -9,8 +9,8 @@ namespace {
 
 // Points lie this far apart [m], and keep this clearance. They thus miss no wall, however thin it is.
 constexpr double kPathSpacing = 0.1;
-constexpr int kPointsPerContact = 10;  // Each meter inside an obstacle is a further contact.
-constexpr int kMostContacts = 3;       // With so many, only a failure of the map explains a path.
+constexpr int kPointsPerCrossing = 10;  // Each meter inside an obstacle is a further crossing.
+constexpr int kMostCrossings = 3;       // With so many, only a failure of the map explains a path.
 
 // The samples of a pose's error follow Student's distribution, because a misled tracker is overconfident.
 constexpr int kSamplePairs = 128;
@@ -55,23 +55,23 @@ std::vector<PoseSample> draw_pose_samples() {
   return samples;
 }
 
-// A contact fades in and out at the ends of the path, so that its sum over all matches does not depend on
-// when it begins. A door that the map shows closed would otherwise push back each pose that reaches it.
-double weigh_contact(const ObstacleStatistics& statistics, double behind) {
+// A wall crossing fades in and out at the ends of the path, so that its sum over all matches does not depend
+// on when it begins. A door that the map shows closed would otherwise push back each pose that reaches it.
+double weigh_crossing(const ObstacleStatistics& statistics, double behind) {
   return std::min(std::min(behind, statistics.matched_length_m - behind) / statistics.matching_travel_m, 1.0);
 }
 
-double count_contacts(const Site& site, const Pose& pose, const std::vector<Vector2>& points) {
+double count_crossings(const Site& site, const Pose& pose, const std::vector<Vector2>& points) {
   const double size = static_cast<double>(points.size());
-  double contacts = 0.0;
-  for (std::size_t k = 0; k < points.size() && contacts < kMostContacts;) {
+  double crossings = 0.0;
+  for (std::size_t k = 0; k < points.size() && crossings < kMostCrossings;) {
     const double free_points = site.map->clearance_inside(pose.transform(points[k])) / kPathSpacing;
     const bool touches = free_points < 1.0;
     if (touches)
-      contacts += weigh_contact(site.statistics, kPathSpacing * (size - static_cast<double>(k) - 0.5));
-    k += touches ? kPointsPerContact : static_cast<int>(std::min(free_points, size));
+      crossings += weigh_crossing(site.statistics, kPathSpacing * (size - static_cast<double>(k) - 0.5));
+    k += touches ? kPointsPerCrossing : static_cast<int>(std::min(free_points, size));
   }
-  return contacts;
+  return crossings;
 }
 
 // How far a path can move without touching an obstacle. This spares most samples their walk along it.
@@ -114,9 +114,9 @@ PathMatch match_path(const Site& site, const std::vector<Vector2>& points, const
                      const Matrix3& root, double map_failure) {
   static const std::vector<PoseSample> samples = draw_pose_samples();
   const Leeway leeway(*site.map, Pose(mean.data()), points);
-  const auto fit = [&](double contacts) {
-    if (contacts == 0.0) return 1.0;
-    return contacts < kMostContacts ? std::exp(-site.statistics.contact_cost * contacts) : 0.0;
+  const auto fit = [&](double crossings) {
+    if (crossings == 0.0) return 1.0;
+    return crossings < kMostCrossings ? std::exp(-site.statistics.wall_crossing_cost * crossings) : 0.0;
   };
   double total = 0.0;
   Vector3 sum = Vector3::Zero();
@@ -124,8 +124,8 @@ PathMatch match_path(const Site& site, const std::vector<Vector2>& points, const
   for (const auto& [error, prior] : samples) {
     const Vector3 shift = root * error;
     const Vector3 pose = mean + shift;
-    const double contacts = leeway.allows(shift) ? 0.0 : count_contacts(site, Pose(pose.data()), points);
-    const double weight = prior * (map_failure + (1.0 - map_failure) * fit(contacts));
+    const double crossings = leeway.allows(shift) ? 0.0 : count_crossings(site, Pose(pose.data()), points);
+    const double weight = prior * (map_failure + (1.0 - map_failure) * fit(crossings));
     total += weight;
     sum += weight * error;
     squares += weight * error * error.transpose();

@@ -19,7 +19,7 @@ namespace dgorl {
   X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(excess_sigma_share) X(excess_memory) \
   X(excess_travel_m) X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) \
   X(most_heard_obstacles) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
-  X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \
+  X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(wall_crossing_cost) \
   X(map_failure_share) X(map_failure_samples) X(map_failure_memory_m)
 // clang-format on
 

@@ -1,4 +1,4 @@
-"""The candidates of the search on the site map reach the verdict, the records and the monitor."""
+"""The candidates of Monte Carlo localization reach the verdict, the records and the monitor."""
 
 import pickle
 from dataclasses import replace

@@ -190,7 +190,7 @@ def test_fixes_that_lead_through_the_racks_are_reported_with_the_shift_that_fits
     assert "shifted by (0.0, -2.2) m" in map_faults(last)[0].symptom  # That leaves 0.5 m to the rack.
 
 
-def test_the_contacts_of_the_peers_count_against_a_frame_that_is_in_doubt():
+def test_the_wall_crossings_of_the_peers_count_against_a_frame_that_is_in_doubt():
     """The fixes of r1 cross two walls. r2 starts at (9, 6) on the map, and crosses a third."""
     log = errand_log([[(12, 0.5, 0.0), rest(9)], [rest(12), (6, 0.5, 0.0), rest(3)]])
     walls = map_of((3.5, 0, 3.7, 10), (6, 0, 6.2, 7), (6.5, 7.3, 20, 7.5), origin=ORIGIN)

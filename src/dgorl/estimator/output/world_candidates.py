@@ -1,4 +1,4 @@
-"""Propagates the candidates of the search on the site map from their checkpoint to an update."""
+"""Propagates the candidates of Monte Carlo localization from their checkpoint to an update."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.world.monte_carlo.clouds import Candidate, MapSearch
+from dgorl.estimator.world.monte_carlo.clouds import Candidate, ParticleFilter
 from dgorl.se2 import Array
 
 
 class Candidates(NamedTuple):
-    """The ``modes`` of one robot's search at a keyframe. Estimates keep these, so they hold no particles."""
+    """The ``modes`` of one robot's particle filter at a keyframe. Estimates keep these, so they hold no particles."""
 
     keyframe: int
     modes: Sequence[Candidate]
 
 
-def collect_candidates(searches: Mapping[SegmentKey, MapSearch]) -> dict[SegmentKey, Candidates]:
-    """Return the candidates of each search that has any."""
-    return {key: Candidates(each.keyframe, modes) for key, each in searches.items() if (modes := each.candidates)}
+def collect_candidates(filters: Mapping[SegmentKey, ParticleFilter]) -> dict[SegmentKey, Candidates]:
+    """Return the candidates of each filter that has any."""
+    return {key: Candidates(each.keyframe, modes) for key, each in filters.items() if (modes := each.candidates)}
 
 
 def prepare_candidates(

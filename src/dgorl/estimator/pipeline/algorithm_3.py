@@ -26,7 +26,7 @@ from dgorl.estimator.pipeline.steps.judge_tracked import (
     report_faults,
     report_members,
 )
-from dgorl.estimator.pipeline.steps.localize_on_map import place_on_map, search_on_map
+from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map, place_on_map
 from dgorl.estimator.pipeline.steps.restore_survey import restore_survey
 from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
 from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settle_disputes
@@ -84,7 +84,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         remembered = remember_calibration(settled)
         parted = part_components(remembered, step.view)
         surveyed = restore_survey(report_members(parted, given), step)
-        mapped = search_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
+        mapped = localize_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
         merged = search_and_merge(mapped, mapped.applied_to(view), failures)
         placed = place_on_map(report_members(merged, given), previous, Step.at(merged.applied_to(view), now), failures)
 

@@ -25,7 +25,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.world.frame import WorldFrame
-from dgorl.estimator.world.monte_carlo.clouds import MapSearch
+from dgorl.estimator.world.monte_carlo.clouds import ParticleFilter
 from dgorl.runtime.deferred import cached
 
 
@@ -40,7 +40,7 @@ class Checkpoint:
     stamp: float
     tracks: tuple[Track, ...] = ()
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
-    map_searches: Mapping[SegmentKey, MapSearch] = field(default_factory=dict, kw_only=True)
+    particle_filters: Mapping[SegmentKey, ParticleFilter] = field(default_factory=dict, kw_only=True)
     """The particles of each robot that has no world pose on a site with a map."""
     robots: Robots = field(default_factory=Robots)
     """The state of each robot in its life cycle."""

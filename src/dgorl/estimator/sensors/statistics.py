@@ -378,8 +378,8 @@ class ObstacleStatistics:
     matched_length_m: float = 5.0  # chosen
     """The odometry gives the shape of this much of a path to about ``blur_m``."""
     matching_travel_m: float = 1.0  # chosen
-    """That path is matched with the map whenever its robot has driven this far. Its contacts fade over that length."""
-    contact_cost: float = 1.5  # chosen
+    """That path is matched with the map whenever its robot has driven this far. Wall crossings fade over as much."""
+    wall_crossing_cost: float = 1.5  # chosen
     """The cost in nats of a wall, or a meter of an obstacle, in each of the four matches of a path that crosses it.
 
     A mapped door may have opened. Twice this cost would hold a pose back by a meter there.

@@ -45,7 +45,7 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
             if lost := _find_lost(component, tracks, step.now):
                 refuse(Origin.SEARCH, lost, step.now, Refusal.UNDETERMINED)
                 continue
-            if not passes_map(checkpoint.map_searches, component, step):
+            if not passes_map(checkpoint.particle_filters, component, step):
                 continue
             started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
             if isinstance(started, Track):
@@ -53,8 +53,8 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
     kept = _slide_new_windows(tracks, checkpoint.tracks, step)
     robots = report_fit(checkpoint.robots, sets, step.now)
-    on_map = {key: each for key, each in checkpoint.map_searches.items() if key not in select_in_world(kept)}
-    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots, map_searches=on_map)
+    on_map = {key: each for key, each in checkpoint.particle_filters.items() if key not in select_in_world(kept)}
+    searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots, particle_filters=on_map)
     return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
 
 

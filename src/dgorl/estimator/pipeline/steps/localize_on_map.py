@@ -1,4 +1,4 @@
-"""The steps of a checkpoint that search the site map for the robots without a world pose, and place them."""
+"""The steps of a checkpoint that run Monte Carlo localization for the robots without a world pose, and place them."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import find_track_of, select_in_world
-from dgorl.estimator.world.monte_carlo.clouds import continue_searches
+from dgorl.estimator.world.monte_carlo.clouds import continue_filters
 from dgorl.estimator.world.monte_carlo.placing import place_found
 from dgorl.estimator.world.walls.path import CheckedPath
 
 
-def search_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+def localize_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
     """Return the checkpoint with the newest particles.
 
     Only a team that has the world frame is known to be on the map, so no other is searched for.
@@ -32,8 +32,8 @@ def search_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Che
     if step.view.given.site_map is None:
         return checkpoint
     with failures.guard(()):
-        return _search(checkpoint, step)
-    return replace(checkpoint, map_searches={})
+        return _run_filters(checkpoint, step)
+    return replace(checkpoint, particle_filters={})
 
 
 def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
@@ -42,7 +42,7 @@ def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failu
     Stage 2 also uses the ranges between newcomers, so its poses are better. Robots on whose world poses it has agreed
     since the ``previous`` checkpoint are therefore left to it for one more.
     """
-    if not checkpoint.map_searches:
+    if not checkpoint.particle_filters:
         return checkpoint
     held = checkpoint.robots.excluded | (_select_agreed(checkpoint) - _select_agreed(previous))
     with failures.guard(()):
@@ -50,9 +50,9 @@ def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failu
         found = _place(checkpoint, step, held)
         while select_in_world(found.tracks) != located:  # The ranges to each new member help to find the next ones.
             located = select_in_world(found.tracks)
-            found = _place(_search(found, step), step, held)
+            found = _place(_run_filters(found, step), step, held)
         return _conclude(found, step, located - select_in_world(checkpoint.tracks))
-    return replace(checkpoint, map_searches={})
+    return replace(checkpoint, particle_filters={})
 
 
 def _select_agreed(checkpoint: Checkpoint) -> set[SegmentKey]:
@@ -62,20 +62,20 @@ def _select_agreed(checkpoint: Checkpoint) -> set[SegmentKey]:
     return {key for each in sets for key in each.segments}
 
 
-def _search(checkpoint: Checkpoint, step: Step) -> Checkpoint:
+def _run_filters(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     world = find_track_of(checkpoint.tracks, WORLD_KEY)
     step = replace(step, valid_from=_find_valid_times(checkpoint, step))
     if world is None or not step.valid_from or _is_map_doubted(checkpoint, world):
-        return replace(checkpoint, map_searches={})
+        return replace(checkpoint, particle_filters={})
     doubted = checkpoint.robots.inconsistent | select_disputed(checkpoint.world.records)
-    searches, classes = continue_searches(checkpoint.map_searches, step, world, doubted)
+    filters, classes = continue_filters(checkpoint.particle_filters, step, world, doubted)
     tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
-    return replace(checkpoint, tracks=tracks, map_searches=searches, calibration=_with_excess(checkpoint, tracks))
+    return replace(checkpoint, tracks=tracks, particle_filters=filters, calibration=_with_excess(checkpoint, tracks))
 
 
 def _place(checkpoint: Checkpoint, step: Step, held: Set[SegmentKey]) -> Checkpoint:
     step = replace(step, valid_from=_find_valid_times(checkpoint, step))
-    return replace(checkpoint, tracks=place_found(checkpoint.map_searches, step, checkpoint.tracks, held))
+    return replace(checkpoint, tracks=place_found(checkpoint.particle_filters, step, checkpoint.tracks, held))
 
 
 def _is_map_doubted(checkpoint: Checkpoint, world: Track) -> bool:

@@ -20,7 +20,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.track import Track, clip
-from dgorl.estimator.world.monte_carlo.tuning import MAP_SEARCH
+from dgorl.estimator.world.monte_carlo.tuning import MONTE_CARLO
 from dgorl.se2 import Array
 
 ErrorSigmas = tuple[float, float, float, float, float]
@@ -35,8 +35,8 @@ class Candidate(NamedTuple):
     covariance: Array
 
 
-class MapSearch(NamedTuple):
-    """The search for one robot, which uses no data before ``since`` seconds. Its ``cloud`` is that of a keyframe."""
+class ParticleFilter(NamedTuple):
+    """The filter of one robot, which uses no data before ``since`` seconds. Its ``cloud`` is that of a keyframe."""
 
     since: float
     began: float
@@ -50,7 +50,7 @@ class MapSearch(NamedTuple):
     @property
     def is_fitting(self) -> bool:
         """Whether there are particles, and they predict the measurements."""
-        return self.cloud is not None and self.cloud.misfit <= MAP_SEARCH.fitting_nats
+        return self.cloud is not None and self.cloud.misfit <= MONTE_CARLO.fitting_nats
 
     @property
     def candidates(self) -> list[Candidate]:
@@ -58,48 +58,52 @@ class MapSearch(NamedTuple):
         return list(map(Candidate._make, self.cloud.modes())) if self.cloud is not None and self.is_fitting else []
 
 
-def continue_searches(
-    earlier: Mapping[SegmentKey, MapSearch], step: Step, world: Track, doubted: Set[SegmentKey]
-) -> tuple[dict[SegmentKey, MapSearch], _core.ExcessClasses]:
-    """Return the searches at the time of ``step``, one for each segment that it has a time ``valid_from`` for.
+def continue_filters(
+    earlier: Mapping[SegmentKey, ParticleFilter], step: Step, world: Track, doubted: Set[SegmentKey]
+) -> tuple[dict[SegmentKey, ParticleFilter], _core.ExcessClasses]:
+    """Return the filters at the time of ``step``, one for each segment that it has a time ``valid_from`` for.
 
     They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
     track's classes of the obstacles' excess, after these ranges have weighed them.
     """
-    searches = {key: _keep_valid(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
-    low = max(step.now - MAP_SEARCH.history_s, step.low)
-    own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in searches.items())
+    filters = {key: _keep_valid(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
+    low = max(step.now - MONTE_CARLO.history_s, step.low)
+    own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in filters.items())
     paths = {key: path for each in own for key, path in each.sequences.items()}
     component = Component({**clip(world.paths, floor(low * KEYFRAMES_PER_SECOND)), **paths})
     peers = {key: sigma for key, sigma in _measure_sigmas(step, world).items() if key not in doubted}
-    core = _core.MapSearch(MAP_SEARCH, load_into_core(step.view, component), low, step.now)
+    core = _core.ParticleFilter(MONTE_CARLO, load_into_core(step.view, component), low, step.now)
     classes = world.excess_classes
-    for key, search in searches.items():
-        if search.cloud is None or search.keyframe < paths[key].first:
-            search = MapSearch(search.since, search.began, search.first_misfit, paths[key].first)
-        ends = [(peers.get(each, inf), each not in search.peers) for each in component.segments]
+    for key, particle_filter in filters.items():
+        if particle_filter.cloud is None or particle_filter.keyframe < paths[key].first:
+            particle_filter = ParticleFilter(
+                particle_filter.since, particle_filter.began, particle_filter.first_misfit, paths[key].first
+            )
+        ends = [(peers.get(each, inf), each not in particle_filter.peers) for each in component.segments]
         sigmas = _find_error_sigmas(step, key.robot)
         seed = _make_seed(*step.seed, key.robot, len(peers))
         member = component.segments.index(key)
-        start = search.cloud, search.first_misfit, search.keyframe
+        start = particle_filter.cloud, particle_filter.first_misfit, particle_filter.keyframe
         cloud, weighed = core.run(member, *start, ends, *sigmas, classes, seed)
-        searches[key] = search._replace(keyframe=paths[key].last, cloud=cloud, peers=search.peers.union(peers))
-        if searches[key].is_fitting:
+        filters[key] = particle_filter._replace(
+            keyframe=paths[key].last, cloud=cloud, peers=particle_filter.peers.union(peers)
+        )
+        if filters[key].is_fitting:
             classes = weighed
-        elif cloud is not None and cloud.misfit > MAP_SEARCH.lost_nats:
-            searches[key] = MapSearch(step.now, search.began, MAP_SEARCH.inherited_nats)
-    return searches, classes
+        elif cloud is not None and cloud.misfit > MONTE_CARLO.lost_nats:
+            filters[key] = ParticleFilter(step.now, particle_filter.began, MONTE_CARLO.inherited_nats)
+    return filters, classes
 
 
-def _keep_valid(search: MapSearch | None, since: float, now: float) -> MapSearch:
-    return MapSearch(since, now) if search is None or search.since < since else search
+def _keep_valid(particle_filter: ParticleFilter | None, since: float, now: float) -> ParticleFilter:
+    return ParticleFilter(since, now) if particle_filter is None or particle_filter.since < since else particle_filter
 
 
 def _measure_sigmas(step: Step, world: Track) -> dict[SegmentKey, float]:
     """Return the root mean square error in meters of each member's position, if that is certain enough."""
     variances = world.graph_state(step.view)[1].diagonal().reshape(-1, 3)
     sigmas = zip(world.component.segments, np.sqrt(variances[:, :2].sum(axis=1).clip(0.0)).tolist(), strict=False)
-    return {key: sigma for key, sigma in sigmas if sigma <= MAP_SEARCH.peer_sigma_m}
+    return {key: sigma for key, sigma in sigmas if sigma <= MONTE_CARLO.peer_sigma_m}
 
 
 def _find_error_sigmas(step: Step, robot: str) -> tuple[ErrorSigmas, ErrorSigmas, float]:

@@ -18,37 +18,37 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import WorldPose
 from dgorl.estimator.world.fixes.merging import propose_world_pose
 from dgorl.estimator.world.frame import find_track_of
-from dgorl.estimator.world.monte_carlo.clouds import Candidate, MapSearch
-from dgorl.estimator.world.monte_carlo.tuning import MAP_SEARCH
+from dgorl.estimator.world.monte_carlo.clouds import Candidate, ParticleFilter
+from dgorl.estimator.world.monte_carlo.tuning import MONTE_CARLO
 from dgorl.estimator.world.walls.fit import measure_length
 
-Searches = Mapping[SegmentKey, MapSearch]
+Filters = Mapping[SegmentKey, ParticleFilter]
 
 
-def passes_map(searches: Searches, component: Component, step: Step) -> bool:
+def passes_map(filters: Filters, component: Component, step: Step) -> bool:
     """Return whether the new world poses of stage 2 are free of an NLOS bias that it cannot know, or report that.
 
     Stage 2 does not know the walls on a link. Until the ends of that link have moved, it has seen only one bias, which
     passes for a distance or a heading. Such poses wait for the particles' consent, for at most ``history_s``.
     """
-    judges = {key: each for key, each in searches.items() if _can_judge(each, component, key, step.now)}
-    links = [(key, peer) for key in judges for peer in _find_ranged(step, component, key) if peer not in searches]
+    judges = {key: each for key, each in filters.items() if _can_judge(each, component, key, step.now)}
+    links = [(key, peer) for key in judges for peer in _find_ranged(step, component, key) if peer not in filters]
     travel_m = max((_measure_travel(component, pair) for pair in links), default=inf)
-    if travel_m >= MAP_SEARCH.trusted_travel_m:
+    if travel_m >= MONTE_CARLO.trusted_travel_m:
         return True
     blocked = {key for key, peer in links if _may_be_blocked(step, component, judges[key], key, peer)}
-    refused = [key for key in blocked if _measure_support(judges[key], component, key) < MAP_SEARCH.placing_share]
+    refused = [key for key in blocked if _measure_support(judges[key], component, key) < MONTE_CARLO.placing_share]
     if refused:
-        numbers = {"travel_m": travel_m, "limit_m": MAP_SEARCH.trusted_travel_m}
+        numbers = {"travel_m": travel_m, "limit_m": MONTE_CARLO.trusted_travel_m}
         refuse(Origin.SEARCH, refused, step.now, Refusal.SHORT_PATH, **numbers)
     return not refused
 
 
-def _can_judge(search: MapSearch, component: Component, key: SegmentKey, now: float) -> bool:
-    """Return whether a search fits and is new, and a component has a world pose of its robot at its time."""
+def _can_judge(particle_filter: ParticleFilter, component: Component, key: SegmentKey, now: float) -> bool:
+    """Return whether a filter fits and is new, and a component has a world pose of its robot at its time."""
     path = component.sequences.get(key)
-    has_pose = component.has_world and path is not None and path.first <= search.keyframe <= path.last
-    return has_pose and search.is_fitting and now - search.began <= MAP_SEARCH.history_s
+    has_pose = component.has_world and path is not None and path.first <= particle_filter.keyframe <= path.last
+    return has_pose and particle_filter.is_fitting and now - particle_filter.began <= MONTE_CARLO.history_s
 
 
 def _find_ranged(step: Step, component: Component, key: SegmentKey) -> list[SegmentKey]:
@@ -66,31 +66,33 @@ def _measure_travel(component: Component, keys: Iterable[SegmentKey]) -> float:
     return sum(measure_length(np.asarray(component.sequences[key].poses @ (1, 1j, 0))) for key in keys)
 
 
-def _may_be_blocked(step: Step, component: Component, search: MapSearch, key: SegmentKey, peer: SegmentKey) -> bool:
+def _may_be_blocked(
+    step: Step, component: Component, particle_filter: ParticleFilter, key: SegmentKey, peer: SegmentKey
+) -> bool:
     """Return whether the map has an obstacle on a link, at the proposed pose or at the likeliest candidate."""
     site_map = site_map_of(step.view.given)
     assert site_map is not None
-    poses = np.array([component.sequences[key].poses[-1], *(each.pose for each in search.candidates[:1])])
+    poses = np.array([component.sequences[key].poses[-1], *(each.pose for each in particle_filter.candidates[:1])])
     ends = np.broadcast_to(component.sequences[peer].poses[-1], poses.shape)
     return not site_map.are_clear(poses[:, :2], ends[:, :2]).all()
 
 
-def _measure_support(search: MapSearch, component: Component, key: SegmentKey) -> float:
+def _measure_support(particle_filter: ParticleFilter, component: Component, key: SegmentKey) -> float:
     """Return the probability of a mode around the world pose that a component has for a robot."""
-    assert search.cloud is not None
-    pose = component.sequences[key].at(search.keyframe)
-    angle = MAP_SEARCH.mode_rad if search.cloud.travel >= MAP_SEARCH.orienting_travel_m else np.pi
-    return search.cloud.share_near(pose.tolist(), MAP_SEARCH.mode_m, angle)
+    assert particle_filter.cloud is not None
+    pose = component.sequences[key].at(particle_filter.keyframe)
+    angle = MONTE_CARLO.mode_rad if particle_filter.cloud.travel >= MONTE_CARLO.orienting_travel_m else np.pi
+    return particle_filter.cloud.share_near(pose.tolist(), MONTE_CARLO.mode_m, angle)
 
 
-def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held: Set[SegmentKey]) -> tuple[Track, ...]:
+def place_found(filters: Filters, step: Step, tracks: tuple[Track, ...], held: Set[SegmentKey]) -> tuple[Track, ...]:
     """Return the tracks after each robot with only one candidate has joined the world. The ``held`` ones stay apart.
 
     A robot does not bring its component along, whose relative poses were estimated without knowing the walls.
     """
-    for key, search in sorted(searches.items()):
+    for key, particle_filter in sorted(filters.items()):
         world = find_track_of(tracks, WORLD_KEY)
-        if world is None or key in held or (found := _find_only(search)) is None:
+        if world is None or key in held or (found := _find_only(particle_filter)) is None:
             continue
         with refusing_undetermined(Origin.MAP, [key], step.now):
             proposal = propose_world_pose(step, world, _to_world_pose(key, found))
@@ -100,12 +102,12 @@ def place_found(searches: Searches, step: Step, tracks: tuple[Track, ...], held:
     return tracks
 
 
-def _find_only(search: MapSearch) -> Candidate | None:
-    if search.cloud is None or search.cloud.travel < MAP_SEARCH.orienting_travel_m:
+def _find_only(particle_filter: ParticleFilter) -> Candidate | None:
+    if particle_filter.cloud is None or particle_filter.cloud.travel < MONTE_CARLO.orienting_travel_m:
         return None
-    return next((each for each in search.candidates if each.share >= MAP_SEARCH.placing_share), None)
+    return next((each for each in particle_filter.candidates if each.share >= MONTE_CARLO.placing_share), None)
 
 
 def _to_world_pose(key: SegmentKey, found: Candidate) -> WorldPose:
     tangent = rotate_covariance(-found.pose[2], found.covariance)
-    return WorldPose(key, found.pose, tangent + np.diag(np.square(MAP_SEARCH.least_sigmas)), ())
+    return WorldPose(key, found.pose, tangent + np.diag(np.square(MONTE_CARLO.least_sigmas)), ())

@@ -1,4 +1,4 @@
-"""The tuning values of the search on the site map. What it assumes about obstacles is in ``sensors.statistics``."""
+"""The tuning values of Monte Carlo localization. What it assumes about obstacles is in ``sensors.statistics``."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class MapSearchTuning:
+class MonteCarloTuning:
     """Values that are the same for every team."""
 
     history_s: float = 30.0
-    """A new search begins with the measurements of this time."""
+    """A new filter begins with the measurements of this time."""
     first_density: float = 200.0
     least_density: float = 30.0
     """It has so many particles in each m² where the robot may be. It waits while it cannot have the lesser number."""
@@ -31,7 +31,7 @@ class MapSearchTuning:
     turning_noise: float = 0.02
     """In m/√rad. A robot that turns does not pivot exactly about its origin."""
     lost_sigma_m: float = 0.5
-    """After a motion with this σ, as that of a carried robot, the search begins again."""
+    """After a motion with this σ, as that of a carried robot, the filter begins again."""
     wall_thickness_m: float = 0.1
     wall_cost: float = 3.0
     """A step that has this length inside obstacles costs so many nats. A mapped door may have opened."""
@@ -66,7 +66,7 @@ class MapSearchTuning:
     fitting_nats: float = 3.0
     """Only a cloud with less misfit gives or refuses a pose."""
     inherited_nats: float = 7.5
-    """A search that follows a lost one begins with this misfit, because the robot may not be on the map at all."""
+    """A filter that follows a lost one begins with this misfit, because the robot may not be on the map at all."""
 
     mode_m: float = 2.0
     mode_rad: float = 0.7
@@ -79,4 +79,4 @@ class MapSearchTuning:
     """Once the ends of a link have traveled this far together, it has met several NLOS biases."""
 
 
-MAP_SEARCH = MapSearchTuning()
+MONTE_CARLO = MonteCarloTuning()

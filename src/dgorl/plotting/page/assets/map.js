@@ -8,7 +8,7 @@
 //   truth   name -> true pose in the map frame
 //   trails  a list of {name, xs, ys, isTruth}
 //   links   a list of {from, to, state}, where state is a key of LINK_STYLES
-//   searched   name -> the candidates of the search on the site map, in the map frame
+//   searched   name -> the candidates of Monte Carlo localization, in the map frame
 //   beacons    name -> position in the map frame, which replaces a peer of that name
 //   isWorldFrame  true if the map frame is the world frame, in which the site map is drawn
 //   obstacles  a list of rectangles [left, bottom, right, top] in the map frame
@@ -114,7 +114,7 @@ class TeamMap {
     showLegend(legend, [
       { symbol: "disc", color, label: "located" },
       { symbol: "ring", color, label: "not located, or candidate pose" },
-      ...(hasSearches ? [{ symbol: "ring", color, label: "candidate of the search on the site map, with its probability from 10 % on" }] : []),
+      ...(hasSearches ? [{ symbol: "ring", color, label: "candidate of Monte Carlo localization, with its probability from 10 % on" }] : []),
       { symbol: "heading", color, label: "heading, if known" },
       ...(hasTags ? [{ symbol: "diamond", color, label: "tag" }] : []),
       ...(hasBeacons ? [{ symbol: "square", color, label: "beacon" }] : []),

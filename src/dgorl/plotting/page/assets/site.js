@@ -27,7 +27,7 @@ function siteMembers(views) {
   return new Map([...members].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })));
 }
 
-/** Return name -> the candidates of the search on the site map, given ego -> {world_candidates, silence}. */
+/** Return name -> the candidates of Monte Carlo localization, given ego -> {world_candidates, silence}. */
 function siteCandidates(views) {
   const searched = Object.entries(views).filter(([, { world_candidates, silence }]) => world_candidates?.length && !silence);
   return Object.fromEntries(searched.map(([name, { world_candidates }]) => [name, world_candidates]));

@@ -1,12 +1,12 @@
-#include "dgorl/map_search/filter.hpp"
+#include "dgorl/monte_carlo/filter.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "dgorl/map_search/random.hpp"
-#include "dgorl/map_search/ranging.hpp"
+#include "dgorl/monte_carlo/random.hpp"
+#include "dgorl/monte_carlo/ranging.hpp"
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 namespace {
 
 constexpr int kAreaSamples = 4000;  // So many points measure the free share of an area.
@@ -37,7 +37,7 @@ float mostly_small(float normal) { return normal * normal * normal / std::sqrt(1
 
 // Renews a part of the systematic errors, and keeps their mean and their variance, as Liu and West do (in
 // Sequential Monte Carlo Methods in Practice, 2001). A little of the prior returns, or they would freeze.
-void scatter_errors(std::vector<Particle>& particles, const MapSearchTuning& tuning, Random& random) {
+void scatter_errors(std::vector<Particle>& particles, const MonteCarloTuning& tuning, Random& random) {
   const auto count = static_cast<double>(particles.size());
   const double kept = std::sqrt(1.0 - square(tuning.error_jitter) - square(tuning.error_renewal));
   for (int k = 0; k < kErrors; ++k) {
@@ -62,10 +62,10 @@ void draw_heading(Particle& p, Random& random) {
 
 // Returns particles that cover the free space of a ring, or of the whole map. There are none if it is too
 // large.
-std::vector<Particle> draw_particles(const MapSearchModel& model, const std::optional<Ring>& ring,
+std::vector<Particle> draw_particles(const MonteCarloModel& model, const std::optional<Ring>& ring,
                                      const Vector2& origin, Random& random) {
   const ObstacleGrid& map = *model.site.map;
-  const MapSearchTuning& tuning = model.tuning;
+  const MonteCarloTuning& tuning = model.tuning;
   const bool uses_ring = ring && ring->area() < map.area();
   const auto draw = [&]() -> Vector2 {
     const double u = random.uniform();
@@ -101,7 +101,7 @@ struct Pending {
   double distance = 0.0, duration = 0.0;
   TurnSource turn_source = TurnSource::kOdometry;
 
-  void add(const Leg& leg, const MapSearchTuning& tuning) {
+  void add(const Leg& leg, const MonteCarloTuning& tuning) {
     motion = motion * leg.motion;
     position_variance += leg.position_variance + square(tuning.turning_noise) * std::abs(leg.motion.theta);
     heading_variance += leg.heading_variance;
@@ -113,7 +113,7 @@ struct Pending {
 
 class Filter {
  public:
-  Filter(const MapSearchModel& model, std::vector<Particle> particles, const SearchRecord& record,
+  Filter(const MonteCarloModel& model, std::vector<Particle> particles, const FilterRecord& record,
          ExcessClasses& excess, Random random)
       : model_(model),
         tuning_(model.tuning),
@@ -248,11 +248,11 @@ class Filter {
     weights_.assign(particles_.size(), 1.0F / static_cast<float>(particles_.size()));
   }
 
-  const MapSearchModel& model_;
-  const MapSearchTuning& tuning_;
+  const MonteCarloModel& model_;
+  const MonteCarloTuning& tuning_;
   std::vector<Particle> particles_;
   std::vector<float> weights_;
-  SearchRecord record_;
+  FilterRecord record_;
   ExcessClasses& excess_;
   Random random_;
   Pending pending_;
@@ -260,17 +260,17 @@ class Filter {
 
 }  // namespace
 
-std::optional<Cloud> search_map(const MapSearchModel& model, const Cloud* earlier, double first_misfit,
-                                const Drive& drive, ExcessClasses& excess, std::uint64_t seed) {
+std::optional<Cloud> localize_on_map(const MonteCarloModel& model, const Cloud* earlier, double first_misfit,
+                                     const Drive& drive, ExcessClasses& excess, std::uint64_t seed) {
   if (drive.is_cut) earlier = nullptr;
   if (!earlier && !drive.start && drive.length() < model.tuning.blind_travel_m) return {};
   Random random(seed);
-  const SearchRecord record =
-      earlier ? earlier->record() : SearchRecord{model.site.map->position_at(0.5, 0.5), 0.0, first_misfit};
+  const FilterRecord record =
+      earlier ? earlier->record() : FilterRecord{model.site.map->position_at(0.5, 0.5), 0.0, first_misfit};
   std::vector<Particle> particles =
       earlier ? earlier->particles() : draw_particles(model, drive.start, record.origin, random);
   if (particles.empty()) return {};
   return Filter(model, std::move(particles), record, excess, random).follow(drive);
 }
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

@@ -1,8 +1,8 @@
-#include "dgorl/map_search/ranging.hpp"
+#include "dgorl/monte_carlo/ranging.hpp"
 
 #include <algorithm>
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 namespace {
 
 constexpr int kMostObstacles = 5, kSizes = ExcessClasses::kSizes;
@@ -140,7 +140,7 @@ struct SizeWeights {
 
 }  // namespace
 
-std::vector<float> predict_range(const MapSearchModel& model, const std::vector<Particle>& particles,
+std::vector<float> predict_range(const MonteCarloModel& model, const std::vector<Particle>& particles,
                                  const std::vector<float>& weights, const LocatedRange& range,
                                  const Vector2& antenna, const Vector2& origin, ExcessClasses& excess) {
   const ObstacleStatistics& statistics = model.site.statistics;
@@ -197,4 +197,4 @@ std::vector<float> predict_range(const MapSearchModel& model, const std::vector<
   return densities;
 }
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

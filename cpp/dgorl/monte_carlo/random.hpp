@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 
 // This is SplitMix64 of Steele, Lea and Flood (OOPSLA 2014).
 class Random {
@@ -34,4 +34,4 @@ class Random {
   std::uint64_t state_;
 };
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

@@ -1,9 +1,9 @@
-#include "dgorl/map_search/cloud.hpp"
+#include "dgorl/monte_carlo/cloud.hpp"
 
 #include <algorithm>
 #include <numeric>
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 namespace {
 
 constexpr std::size_t kMostModes = 8;
@@ -40,8 +40,8 @@ Pose find_densest(const std::vector<Particle>& particles, const std::vector<std:
 }
 
 // This is mean shift with a flat kernel. A robot that has not driven has modes of its position only.
-std::vector<Mode> find_modes(const std::vector<Particle>& particles, const SearchRecord& record,
-                             const MapSearchTuning& tuning) {
+std::vector<Mode> find_modes(const std::vector<Particle>& particles, const FilterRecord& record,
+                             const MonteCarloTuning& tuning) {
   const double angle = record.travel < tuning.orienting_travel_m ? kPi : tuning.mode_rad;
   std::vector<float> rest = normalize_weights(particles);
   std::vector<std::uint32_t> bins;
@@ -73,8 +73,8 @@ float find_best(const std::vector<Particle>& particles) {
 
 }  // namespace
 
-Cloud::Cloud(const std::vector<Particle>& particles, const SearchRecord& record,
-             const MapSearchTuning& tuning)
+Cloud::Cloud(const std::vector<Particle>& particles, const FilterRecord& record,
+             const MonteCarloTuning& tuning)
     : record_(record), modes_(find_modes(particles, record, tuning)) {
   const float best = find_best(particles);
   stored_.reserve(particles.size());
@@ -155,4 +155,4 @@ std::uint32_t bin_of(const Particle& particle, double side, double angle) {
   return mixed * 2654435761U >> 16U;
 }
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

@@ -1,10 +1,10 @@
-#include "dgorl/map_search/drive.hpp"
+#include "dgorl/monte_carlo/drive.hpp"
 
 #include <Eigen/LU>
 #include <map>
 #include <utility>
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 namespace {
 
 // A ring rests on so many ranges of its link, because a single one may be an outlier.
@@ -53,7 +53,7 @@ double Drive::length() const {
   return sum;
 }
 
-Drive read_drive(const MapSearchModel& model, const Window& window, int member, std::int64_t first,
+Drive read_drive(const MonteCarloModel& model, const Window& window, int member, std::int64_t first,
                  const std::vector<Peer>& peers) {
   std::vector<Leg> legs = read_legs(window, member, first);
   const auto is_unknown = [&](const Leg& leg) {
@@ -110,4 +110,4 @@ Drive read_drive(const MapSearchModel& model, const Window& window, int member, 
   return drive;
 }
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

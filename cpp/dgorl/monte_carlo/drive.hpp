@@ -1,10 +1,10 @@
 // Reads what a searched robot has measured: its odometry, and its ranges to members with a world pose.
 #pragma once
 
-#include "dgorl/map_search/model.hpp"
+#include "dgorl/monte_carlo/model.hpp"
 #include "dgorl/window/window.hpp"
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 
 struct LocatedRange {
   Vector2 antenna;  // the robot's own, in the frame of its pose at the start of the leg
@@ -38,14 +38,14 @@ struct Drive {
   double length() const;
 };
 
-// What the search knows about the other end of a link.
+// What the filter knows about the other end of a link.
 struct Peer {
   double sigma;  // the root mean square error [m] of its world position, which is infinite if it has none
   bool is_new;   // whether none of its ranges has counted yet
 };
 
 // Returns the drive of a member from a keyframe on. There is one entry of `peers` for each member.
-Drive read_drive(const MapSearchModel& model, const Window& window, int member, std::int64_t first,
+Drive read_drive(const MonteCarloModel& model, const Window& window, int member, std::int64_t first,
                  const std::vector<Peer>& peers);
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

@@ -1,30 +1,30 @@
-// Bindings of the search on the site map.
+// Bindings of Monte Carlo localization.
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/vector.h>
 
 #include "builder.hpp"
-#include "dgorl/map_search/filter.hpp"
+#include "dgorl/monte_carlo/filter.hpp"
 
 using namespace nb::literals;
 
 namespace dgorl::bindings {
 namespace {
 
-using map_search::Cloud;
-using map_search::ErrorSigmas;
-using map_search::MapSearchModel;
-using map_search::Mode;
+using monte_carlo::Cloud;
+using monte_carlo::ErrorSigmas;
+using monte_carlo::Mode;
+using monte_carlo::MonteCarloModel;
 
 // The measurements of the searched robots and of the located members, with the raw ranges.
-class MapSearch {
+class ParticleFilter {
  public:
-  MapSearch(nb::handle tuning, const Builder& builder, double low, double now)
+  ParticleFilter(nb::handle tuning, const Builder& builder, double low, double now)
       : window_(without_site(builder.get()), low, now) {
     model_.site = builder.get().site->model;
 #define DGORL_READ(name) model_.tuning.name = nb::cast<double>(tuning.attr(#name));
-    DGORL_MAP_SEARCH_TUNING(DGORL_READ)
+    DGORL_MONTE_CARLO_TUNING(DGORL_READ)
 #undef DGORL_READ
   }
 
@@ -37,15 +37,15 @@ class MapSearch {
     if (member < 0) throw std::invalid_argument("member: index out of range");
     window_.index(member, first);
     if (ends.size() != window_.spans.size()) throw std::invalid_argument("peers: must have one per member");
-    std::vector<map_search::Peer> peers;
+    std::vector<monte_carlo::Peer> peers;
     for (const auto& [sigma, is_new] : ends) peers.push_back({sigma, is_new});
-    MapSearchModel model = model_;
+    MonteCarloModel model = model_;
     model.with_wheels = with_wheels;
     model.with_gyro = with_gyro;
     model.start_bias_sigma = start_bias_sigma;
-    const map_search::Drive drive = read_drive(model, window_, member, first, peers);
+    const monte_carlo::Drive drive = read_drive(model, window_, member, first, peers);
     std::optional<Cloud> cloud =
-        without_gil([&] { return search_map(model, earlier, first_misfit, drive, excess, seed); });
+        without_gil([&] { return localize_on_map(model, earlier, first_misfit, drive, excess, seed); });
     return {std::move(cloud), excess};
   }
 
@@ -58,7 +58,7 @@ class MapSearch {
   }
 
   Window window_;
-  MapSearchModel model_ = {};
+  MonteCarloModel model_ = {};
 };
 
 nb::list list_modes(const Cloud& cloud) {
@@ -71,7 +71,7 @@ nb::list list_modes(const Cloud& cloud) {
 
 }  // namespace
 
-void bind_map_search(nb::module_& m) {
+void bind_monte_carlo(nb::module_& m) {
   nb::class_<ExcessClasses>(m, "ExcessClasses");
   nb::class_<Cloud>(m, "Cloud")
       .def_prop_ro("travel", [](const Cloud& self) { return self.record().travel; })
@@ -83,11 +83,11 @@ void bind_map_search(nb::module_& m) {
             return self.share_near(Pose(pose.data()), distance, angle);
           },
           "pose"_a, "distance"_a, "angle"_a);
-  nb::class_<MapSearch>(m, "MapSearch")
+  nb::class_<ParticleFilter>(m, "ParticleFilter")
       .def(nb::init<nb::handle, const Builder&, double, double>(), "tuning"_a, "component"_a, "low"_a,
            "now"_a)
-      .def("run", &MapSearch::run, "member"_a, "earlier"_a.none(), "first_misfit"_a, "first"_a, "peers"_a,
-           "with_wheels"_a, "with_gyro"_a, "start_bias_sigma"_a, "excess"_a, "seed"_a);
+      .def("run", &ParticleFilter::run, "member"_a, "earlier"_a.none(), "first_misfit"_a, "first"_a,
+           "peers"_a, "with_wheels"_a, "with_gyro"_a, "start_bias_sigma"_a, "excess"_a, "seed"_a);
 }
 
 }  // namespace dgorl::bindings

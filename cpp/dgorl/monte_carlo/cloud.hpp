@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "dgorl/map_search/model.hpp"
+#include "dgorl/monte_carlo/model.hpp"
 
-namespace dgorl::map_search {
+namespace dgorl::monte_carlo {
 
 // A particle has the errors of its sensors, and one that chooses the size of the obstacles' excess.
 constexpr int kExcessSize = kSensorErrors, kErrors = kSensorErrors + 1;
@@ -25,10 +25,10 @@ struct Mode {
   Matrix3 covariance;
 };
 
-// What a search has shown apart from its particles.
-struct SearchRecord {
+// What a filter has shown apart from its particles.
+struct FilterRecord {
   Vector2 origin;       // a world position near the particles, which have too few digits for a distant map
-  double travel = 0.0;  // of the robot since the search began [m]
+  double travel = 0.0;  // of the robot since the filter began [m]
   // By how much [nats] the particles have recently predicted the walls and the ranges worse than chance.
   double misfit = 0.0;
 };
@@ -36,10 +36,10 @@ struct SearchRecord {
 // Every checkpoint keeps a cloud for each searched robot, so it stores its particles in 16 bytes each.
 class Cloud {
  public:
-  Cloud(const std::vector<Particle>& particles, const SearchRecord& record, const MapSearchTuning& tuning);
+  Cloud(const std::vector<Particle>& particles, const FilterRecord& record, const MonteCarloTuning& tuning);
 
   std::vector<Particle> particles() const;
-  const SearchRecord& record() const { return record_; }
+  const FilterRecord& record() const { return record_; }
   // Returns the largest modes, the likeliest first.
   const std::vector<Mode>& modes() const { return modes_; }
   // Returns the probability of the poses within a `distance` [m] and an `angle` [rad] of a world pose.
@@ -54,7 +54,7 @@ class Cloud {
   };
 
   std::vector<Stored> stored_;
-  SearchRecord record_;
+  FilterRecord record_;
   std::vector<Mode> modes_;
 };
 
@@ -69,4 +69,4 @@ Mode find_moments(const std::vector<Particle>& particles, const std::vector<floa
 constexpr std::uint32_t kBins = 1U << 16U;
 std::uint32_t bin_of(const Particle& particle, double side, double angle);
 
-}  // namespace dgorl::map_search
+}  // namespace dgorl::monte_carlo

@@ -13,7 +13,7 @@ from dgorl import Bearing, Fix, Log, Odometry, Range, se2
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
-from dgorl.estimator.pipeline.steps.localize_on_map import search_on_map
+from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.initiation.proposals import Refusal
@@ -151,9 +151,9 @@ def test_the_particles_wait_for_one_checkpoint_when_stage_2_first_agrees(monkeyp
 
     def agree(checkpoint, *arguments):
         """Stage 2 agrees on r2 from the moment at which the particles would place it, but never merges it."""
-        if checkpoint.stamp < usual - CHECKPOINT_INTERVAL or not checkpoint.map_searches:
+        if checkpoint.stamp < usual - CHECKPOINT_INTERVAL or not checkpoint.particle_filters:
             return checkpoint
-        pair = (*select_in_world(checkpoint.tracks), *checkpoint.map_searches)
+        pair = (*select_in_world(checkpoint.tracks), *checkpoint.particle_filters)
         paths = {key: PoseSequence(0, np.zeros((1, 3))) for key in pair}
         hypothesis = Hypothesis(Component(paths), 0.0, 1.0, Component(paths), 0.0)
         return replace(checkpoint, hypothesis_sets=(HypothesisSet(0, (pair,), (hypothesis,), {pair: 1}, is_idle=True),))
@@ -169,22 +169,22 @@ def judge(log, now, pose, *, waited_s=0.0):
     found = {}
 
     def locate(checkpoint, step, failures):
-        checkpoint = search_on_map(checkpoint, step, failures)
+        checkpoint = localize_on_map(checkpoint, step, failures)
         if checkpoint.stamp != now:
             return checkpoint
-        ((key, search),) = checkpoint.map_searches.items()
+        ((key, particle_filter),) = checkpoint.particle_filters.items()
         (parked,) = select_in_world(checkpoint.tracks)
         poses = {parked: PARKED, key: pose}
-        paths = {each: PoseSequence(search.keyframe, np.array([at])) for each, at in poses.items()}
-        searches = {key: search._replace(began=search.began - waited_s)}
+        paths = {each: PoseSequence(particle_filter.keyframe, np.array([at])) for each, at in poses.items()}
+        filters = {key: particle_filter._replace(began=particle_filter.began - waited_s)}
         with collect_events(now) as events:
-            passes = passes_map(searches, Component({**paths, WORLD_KEY: WORLD_POSES}), step)
+            passes = passes_map(filters, Component({**paths, WORLD_KEY: WORLD_POSES}), step)
         assert passes == (not events)
         found[now] = [each.result for each in events]
         return checkpoint
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("dgorl.estimator.pipeline.algorithm_3.search_on_map", locate)
+        patch.setattr("dgorl.estimator.pipeline.algorithm_3.localize_on_map", locate)
         estimates_of(replace(log, measurements=tuple(m for m in log.measurements if known_at(m) <= now + 2.0)))
     return found[now]
 
