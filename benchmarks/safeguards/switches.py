@@ -89,9 +89,9 @@ SWITCHES: Mapping[str, Switch] = {
     "parting": Switch(
         "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "pipeline.steps.split:find_groups"
     ),
-    "handover": Switch(
-        "The widening in a handover",
-        {"tracking.initiation.tuning:ADMISSION.replay_variance_factor": 1.0},
+    "initiation": Switch(
+        "The widening in track initiation",
+        {"tracking.initiation.tuning:INITIATION.replay_variance_factor": 1.0},
         ("creeping",),
     ),
     "matching": Switch("Map matching", {f"{OBSTACLES}.matching_travel_m": inf}, MAPPED),

@@ -23,7 +23,7 @@ class EventKind(Enum):
 
     VETO = auto()
     """The search does not merge some robots."""
-    ADMISSION = auto()
+    ADMISSION = INITIATION = auto()
     """Proposed poses have entered a track, or have been refused."""
     CHALLENGE = VERIFICATION = auto()
     TRANSITION = auto()

@@ -25,7 +25,7 @@ _WORDINGS = {
     Code.POSE_DISPUTED: "the pose that an operator had set for {robot} was disputed {span}",
 }
 _OTHER_WORDING = "{robot}: {span}, the {sensor} {symptom}; at the end of that time, {action}"
-_AFTER_DISPUTE = "look at the admissions in events.csv, which say whether that pose has replaced the estimate"
+_AFTER_DISPUTE = "look at the `admission` rows of events.csv, which say whether that pose has replaced the estimate"
 _ON_WRONG_MAP = "correct the site map first, because a wall that it misplaces may have cut the link; otherwise"
 
 

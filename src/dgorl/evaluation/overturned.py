@@ -22,7 +22,7 @@ def find_overturned(events: Iterable[Event]) -> dict[str, list[list[float]]]:
     found: dict[str, list[list[float]]] = {}
     for event in (each for each in events if each.kind is EventKind.TRANSITION):
         for robot in event.robots:
-            if event.cause is Evidence.ADMITTED:
+            if event.cause is Evidence.INITIATED:
                 merged_at[robot] = event.stamp
             elif event.cause in (Evidence.CONTRADICTED, Evidence.UNSUPPORTED) and robot in merged_at:
                 found.setdefault(robot, []).append([merged_at.pop(robot), event.stamp])

@@ -15,7 +15,7 @@ from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
 from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, SourceState
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
-from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, Refusal
+from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
 from dgorl.estimator.world.frame import Scope, WorldEvidence
 from dgorl.evaluation.output import events_lines
 from dgorl.evaluation.overturned import describe_overturned, find_overturned
@@ -60,7 +60,7 @@ def test_the_events_between_checkpoints_do_not_depend_on_the_updates():
         (12.0, "world", "pose_moves_component", "component"),
         (12.0, "admission", "operator", "admitted"),
     ]
-    fused, replacing = (dict(each.numbers) for each in events if each.result in (Admission.FUSED, Admission.REPLACES))
+    fused, replacing = (dict(each.numbers) for each in events if each.result in (Initiation.FUSED, Initiation.REPLACES))
     assert fused["chi_square"] < fused["limit"] < replacing["chi_square"]
 
 
@@ -87,7 +87,7 @@ def test_a_gap_in_the_odometry_is_reported_once(end):
 
 
 def test_only_a_merge_that_was_never_confirmed_is_overturned():
-    merged = transition(5.0, Evidence.ADMITTED, State.TENTATIVE)
+    merged = transition(5.0, Evidence.INITIATED, State.TENTATIVE)
     contradicted = transition(50.0, Evidence.CONTRADICTED, State.SEARCHED)
     assert not find_overturned([merged, transition(40.0, Evidence.PASSED, State.CONFIRMED), contradicted])
     (finding,) = describe_overturned(find_overturned([merged, contradicted]))
@@ -117,7 +117,7 @@ def test_a_trace_shows_a_blockage_and_changes_no_estimate():
 
 
 def test_an_agent_logs_an_important_decision_once(caplog):
-    merged = Event(5.0, EventKind.ADMISSION, ("r1", "r2"), Origin.SEARCH, Admission.ADMITTED, (("sigma_m", 0.2),))
+    merged = Event(5.0, EventKind.INITIATION, ("r1", "r2"), Origin.SEARCH, Initiation.INITIATED, (("sigma_m", 0.2),))
     log = DecisionLog()
     with caplog.at_level(logging.INFO, "dgorl.agent"):
         log.write((merged, replace(merged, result=Refusal.STRAYED)))
@@ -132,7 +132,19 @@ def test_names_stay_text_in_the_table():
 
 def test_the_manual_explains_every_cause_and_result():
     page = (ROOT / "docs/reference/events.md").read_text("utf-8")
-    enums = Admission, Origin, Refusal, Ruling, Veto, Evidence, State, SourceEvidence, SourceState, Scope, WorldEvidence
+    enums = (
+        Initiation,
+        Origin,
+        Refusal,
+        Ruling,
+        Veto,
+        Evidence,
+        State,
+        SourceEvidence,
+        SourceState,
+        Scope,
+        WorldEvidence,
+    )
     assert not [
         each
         for enum in (*enums, UrgentEvidence, Discontinuity)

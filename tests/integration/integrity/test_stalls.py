@@ -197,7 +197,7 @@ def test_an_offset_of_the_speed_at_rest_gives_no_heading():
 
 
 @pytest.mark.long
-def test_a_team_whose_own_data_misfit_admits_a_sound_newcomer():
+def test_a_team_whose_own_data_misfit_merges_a_sound_newcomer():
     scenario = Scenario(
         robots=4, area=12.0, steps=350, period=0.2, route="warehouse", speed=0.7, sensors=("range",), range_sigma=0.03
     )

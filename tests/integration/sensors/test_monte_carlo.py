@@ -87,7 +87,7 @@ def test_the_shape_of_a_path_finds_a_robot_without_any_range(origin):
     assert_is_found(drive(ROUTE, corridors(ROUTE, origin=origin)))
 
 
-def test_the_admission_names_only_the_robot_that_was_found():
+def test_the_initiation_names_only_the_robot_that_was_found():
     updates = dgorl.localize(drive(ROUTE, corridors(ROUTE)), initial="unknown", egos=["r2"])
     events = [event for update in updates for event in update.events]
     assert [each.robots for each in events if each.words == ("admission", "map", "admitted")] == [("r2", "world")]

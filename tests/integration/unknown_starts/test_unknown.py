@@ -83,7 +83,7 @@ def test_all_robots_estimate_consistent_relative_poses():
 
 @pytest.mark.slow
 def test_twelve_robots_each_have_a_pose_or_a_reason():
-    """The first merge is possible at 10 s. A handover that strays is rightly refused, and the next try takes 5 s."""
+    """The first merge is possible at 10 s. A replay that strays is rightly refused, and the next try takes 5 s."""
     log = simulated(robots=12, steps=40, area=40.0, sensors=("range",))
     team, egos = localizers(log)
     for measurement in log.measurements:

@@ -15,14 +15,14 @@ from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
 from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, SourceState
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
-from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, Refusal
+from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
 from dgorl.estimator.world.frame import Scope, WorldEvidence
 from dgorl.plotting.page import decisions
 from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
 
 CODES = {
     EventKind.VETO: (Veto, [None]),
-    EventKind.ADMISSION: (Origin, [*Admission, *Refusal]),
+    EventKind.INITIATION: (Origin, [*Initiation, *Refusal]),
     EventKind.VERIFICATION: (Ruling, [None]),
     EventKind.TRANSITION: ([*Evidence, *UrgentEvidence], State),
     EventKind.REMOVAL: ([*Evidence, *UrgentEvidence], [None]),
@@ -50,7 +50,7 @@ def test_every_documented_number_with_a_unit_has_words():
 
 def test_unknown_codes_are_spelled_out():
     later = Enum("later", "ON_A_RAMP TOO_STEEP")
-    event = Event(0.0, EventKind.ADMISSION, ("r1",), later.ON_A_RAMP, later.TOO_STEEP, (("steepest_slope", 0.25),))
+    event = Event(0.0, EventKind.INITIATION, ("r1",), later.ON_A_RAMP, later.TOO_STEEP, (("steepest_slope", 0.25),))
     assert describe_event(event) == "Pose proposed: the cause is “on a ramp”, with the result “too steep”."
     assert describe_numbers(event) == "steepest slope 0.25"
     assert not changes_pose(event)
@@ -67,8 +67,8 @@ def test_a_long_report_keeps_the_events_that_changed_a_pose(monkeypatch):
     events = [
         Event(0.0, EventKind.VETO, ("r1",), Veto.AMBIGUOUS),
         *(Event(t, EventKind.VERIFICATION, ("r1",), Ruling.SMALL_GAIN) for t in (1.0, 2.0, 3.0)),
-        Event(4.0, EventKind.ADMISSION, ("r1",), Origin.SEARCH, Refusal.STRAYED),
-        Event(5.0, EventKind.ADMISSION, ("r1",), Origin.SEARCH, Admission.ADMITTED),
+        Event(4.0, EventKind.INITIATION, ("r1",), Origin.SEARCH, Refusal.STRAYED),
+        Event(5.0, EventKind.INITIATION, ("r1",), Origin.SEARCH, Initiation.INITIATED),
         Event(6.0, EventKind.REMOVAL, ("r1",), Evidence.CONTRADICTED),
     ]
     kept = [(each["t"], each["changes_pose"]) for each in decisions.encode_events(events, 0.0)]

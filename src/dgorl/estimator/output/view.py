@@ -29,7 +29,7 @@ from dgorl.estimator.output.world_verdict import WITHHOLDINGS, hear_witnesses
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.initiation.tuning import ADMISSION
+from dgorl.estimator.tracking.initiation.tuning import INITIATION
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
@@ -481,9 +481,9 @@ def _as_relative(mode: PeerHypothesis) -> Relative:
 
 
 def _widen_searched(mode: PeerHypothesis) -> Relative:
-    """Return a pose that only the search has. A graph's covariance is too small, so it is widened as in a handover."""
+    """Return a pose that only the search has. A graph's covariance is too small, so it is widened as for a replay."""
     pose, covariance, tangent = _as_relative(mode)
-    factor = ADMISSION.replay_variance_factor
+    factor = INITIATION.replay_variance_factor
     return limit_to_uniform_heading(Relative(pose, factor * covariance, factor * tangent))
 
 

@@ -18,7 +18,13 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, admit, find_driven, refusing_undetermined
+from dgorl.estimator.tracking.initiation.proposals import (
+    Origin,
+    Proposal,
+    find_driven,
+    initiate_track,
+    refusing_undetermined,
+)
 from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.estimator.world.fixes.outcome import FixOutcome, apply_fixes
@@ -124,7 +130,7 @@ class TrackRunner:
                 if all(key.beacon for track in parts for key in track.component.segments):
                     # The tracker judges even the first ranges, so the graph gets none.
                     found = optimize_and_marginalize(view, component, inf, after, -inf).component
-                    started = admit(view, Proposal(Origin.LINKS, found, nextafter(stamp, -inf), judged_at=now))
+                    started = initiate_track(view, Proposal(Origin.LINKS, found, nextafter(stamp, -inf), judged_at=now))
                     new = [started] if isinstance(started, Track) else parts
                 else:
                     ended = [run.conclude() for run in _run_each(view, parts, links, stamp, failures)]
@@ -175,7 +181,7 @@ def merge_linked(
                 found = optimize_and_marginalize(judged, component, component.start, now, -inf).component
                 before = [track for track in tracks if not _is_reshaped(track, component.links)]
                 optimistic = found.covariance if wanted is None else None  # Known poses keep their covariance.
-                new = admit(judged, Proposal(Origin.LINKS, found, now, before, optimistic))
+                new = initiate_track(judged, Proposal(Origin.LINKS, found, now, before, optimistic))
                 if isinstance(new, Track):
                     merged = [*(track for track in merged if component.sequences.keys().isdisjoint(track.members)), new]
     return merged, [each for each in components if len(each.sequences) == 1]

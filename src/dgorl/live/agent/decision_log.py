@@ -8,7 +8,7 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.events import Event, EventKind, NewEvents
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
 from dgorl.estimator.output.world_verdict import VerdictChanges
-from dgorl.estimator.tracking.initiation.proposals import Admission
+from dgorl.estimator.tracking.initiation.proposals import Initiation
 
 log = logging.getLogger("dgorl.agent")
 
@@ -33,4 +33,4 @@ class DecisionLog:
 def _is_important(event: Event) -> bool:
     if event.kind is EventKind.REMOVAL:
         return event.cause is not Evidence.IGNORED  # Neighborhoods change all the time.
-    return isinstance(event.result, Admission) or event.kind in (EventKind.PARTING, EventKind.WORLD)
+    return isinstance(event.result, Initiation) or event.kind in (EventKind.PARTING, EventKind.WORLD)

@@ -213,7 +213,7 @@ _ACCEPTANCES = frozenset({"admitted", "fused", "replaces", "gives_heading"})
 def changes_pose(event: Event) -> bool:
     """Return whether an event gives, moves or takes a pose."""
     _, _, result = event.words
-    return event.kind in _POSE_CHANGES or (event.kind is EventKind.ADMISSION and result in _ACCEPTANCES)
+    return event.kind in _POSE_CHANGES or (event.kind is EventKind.INITIATION and result in _ACCEPTANCES)
 
 
 def name_kind(event: Event) -> str:

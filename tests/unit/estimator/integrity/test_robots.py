@@ -12,16 +12,16 @@ from dgorl.estimator.pipeline.steps.judge_searched import report_fit, select_bla
 from dgorl.estimator.store.segments import SegmentKey
 
 R1, R2, R3 = (SegmentKey(name, 0, 0.0) for name in ("r1", "r2", "r3"))
-ADMISSIONS = {"ADMITTED": "ON_TRIAL", "KNOWN": "PROVEN"}
+INITIATIONS = {"ADMITTED": "ON_TRIAL", "KNOWN": "PROVEN"}
 OF_TRACKED = {"FAULT": "SUSPECTED", **dict.fromkeys(("CONTRADICTED", "UNSUPPORTED", "LEFT", "IGNORED"), "SEARCHED")}
 EXPECTED = {
-    "SEARCHED": {**ADMISSIONS, "UNFIT_LASTS": "EXCLUDED"},
+    "SEARCHED": {**INITIATIONS, "UNFIT_LASTS": "EXCLUDED"},
     "ON_TRIAL": {**OF_TRACKED, "PASSED": "PROVEN", "AWAITED": "UNCONFIRMED"},
     "PROVEN": {**OF_TRACKED, "DOUBT": "ON_TRIAL", "AWAITED": "UNCONFIRMED"},
     "UNCONFIRMED": {**OF_TRACKED, "CONFIRMED": "ON_TRIAL"},
     "SUSPECTED": {**OF_TRACKED, "FITS": "ON_TRIAL", "FAULT_LASTS": "RELOCALIZING"},
-    "RELOCALIZING": {**ADMISSIONS, "UNFIT": "EXCLUDED", "UNSUPPORTED": "SEARCHED"},
-    "EXCLUDED": {**ADMISSIONS, "UNFIT": "EXCLUDED", "FITS": "RELOCALIZING", "UNSUPPORTED": "SEARCHED"},
+    "RELOCALIZING": {**INITIATIONS, "UNFIT": "EXCLUDED", "UNSUPPORTED": "SEARCHED"},
+    "EXCLUDED": {**INITIATIONS, "UNFIT": "EXCLUDED", "FITS": "RELOCALIZING", "UNSUPPORTED": "SEARCHED"},
 }
 
 
@@ -43,11 +43,11 @@ def test_every_way_out_of_a_track_says_what_is_lost():
     assert ends | set(UrgentEvidence) == LOSSES.keys()
 
 
-def test_a_removed_robot_begins_its_schedule_again_and_an_admitted_one_has_no_misfits():
+def test_a_removed_robot_begins_its_schedule_again_and_a_merged_one_has_no_misfits():
     record = Record(State.CONFIRMED, 3.0, VerificationSchedule(35.0, 35.0), unfit_checkpoints=2, parted_at=7.0)
     removed = record.after(Evidence.LEFT)
     assert removed == Record(State.SEARCHED, 3.0, VerificationSchedule(), 2, 7.0)
-    assert removed.after(Evidence.ADMITTED) == Record(State.TENTATIVE, 3.0, VerificationSchedule(), 0, 7.0)
+    assert removed.after(Evidence.INITIATED) == Record(State.TENTATIVE, 3.0, VerificationSchedule(), 0, 7.0)
     assert record.after(Evidence.FAULT, 9.0) == Record(State.SUSPECTED, 9.0, record.schedule, 0, 7.0)
     assert record.after(Evidence.UNFIT, 9.0) == record
 

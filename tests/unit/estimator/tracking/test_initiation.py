@@ -13,9 +13,8 @@ from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence, Step
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import WORLD_KEY
-from dgorl.estimator.tracking.initiation import proposals as admission
-from dgorl.estimator.tracking.initiation import replay as handover
-from dgorl.estimator.tracking.initiation.proposals import Accuracy, Origin, Proposal, Refusal, admit
+from dgorl.estimator.tracking.initiation import proposals, replay
+from dgorl.estimator.tracking.initiation.proposals import Accuracy, Origin, Proposal, Refusal, initiate_track
 from dgorl.estimator.world.fixes.merging import merge_by_fixes
 from tests.support.checkpoints import tracked_team
 from tests.support.driven import estimates_of, localizers
@@ -39,7 +38,7 @@ def proposal_of(origin, **changes):
 @pytest.mark.parametrize("origin", [Origin.LINKS, Origin.SAVED_STATE])
 def test_only_what_a_proposal_has_ignored_widens_it(origin, changes, variances):
     _, view, _ = tracked_team()
-    track = admit(view, proposal_of(origin, **changes))
+    track = initiate_track(view, proposal_of(origin, **changes))
     assert track.graph_state(view)[1].diagonal()[:9] == pytest.approx(np.tile(variances, 3), rel=0.02)
     assert [prior.keyframe for prior in track.priors] == ([20] if origin is Origin.SAVED_STATE else [])
 
@@ -47,7 +46,9 @@ def test_only_what_a_proposal_has_ignored_widens_it(origin, changes, variances):
 @pytest.mark.parametrize("is_unverified", [False, True])
 def test_poses_from_fixes_can_be_unverified(is_unverified):
     _, view, (r1, _, _) = tracked_team()
-    track = admit(view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_unverified=is_unverified))
+    track = initiate_track(
+        view, proposal_of(Origin.FIXES, sources=[(r1, True)], with_own_fix=[r1], is_unverified=is_unverified)
+    )
     assert [each.key for each in track.fix_tests.accepted] == [r1]
     assert track.unverified == ({r1} if is_unverified else set())
 
@@ -56,14 +57,14 @@ def test_a_refusal_is_logged_with_its_reason(monkeypatch, caplog):
     def fail(*_):
         raise Undetermined("the graph is singular")
 
-    monkeypatch.setattr(admission, "start_track", fail)
+    monkeypatch.setattr(proposals, "start_track", fail)
     with caplog.at_level(logging.DEBUG, "dgorl.estimator"):
-        assert admit(tracked_team()[1], proposal_of(Origin.SAVED_STATE)) is Refusal.UNDETERMINED
+        assert initiate_track(tracked_team()[1], proposal_of(Origin.SAVED_STATE)) is Refusal.UNDETERMINED
     expected = "the poses of r1, r2, r3 from the saved state are refused: the measurements leave a pose undetermined"
     assert caplog.messages == [f"At 10.0 s, {expected}."]
 
 
-def test_a_robot_that_drove_while_it_seemed_to_be_off_is_not_readmitted(monkeypatch):
+def test_a_robot_that_drove_while_it_seemed_to_be_off_is_not_tracked_again(monkeypatch):
     checkpoint, view, (r1, r2, r3) = tracked_team()
     monkeypatch.setattr(type(view), "has_driven_unseen", lambda _, key, *__: key == r2)
     step = Step.at(replace(view, absences={"r2": None}), 11.0)
@@ -79,23 +80,23 @@ def test_fixes_must_reach_each_accuracy():
         proposal_of(Origin.FIXES), with_own_fix=[r1], accuracies=[Accuracy(0.4, 5.0), Accuracy(1.5, 1.25)]
     )
     with collect_events(10.0) as events:
-        assert admit(view, proposal) is Refusal.TOO_UNCERTAIN
+        assert initiate_track(view, proposal) is Refusal.TOO_UNCERTAIN
     assert [dict(each.numbers) for each in events] == [{"sigma_m": 1.5, "limit_m": 1.25}]
-    assert not isinstance(admit(view, replace(proposal, accuracies=proposal.accuracies[:1])), Refusal)
+    assert not isinstance(initiate_track(view, replace(proposal, accuracies=proposal.accuracies[:1])), Refusal)
 
 
 @pytest.mark.parametrize(("stray_m", "is_merged"), [(0.3, True), (8.0, False)])
 def test_a_replay_must_end_near_the_solution_of_the_search(monkeypatch, stray_m, is_merged):
-    replay = handover._replay
+    original = replay._replay
 
     def stray(step, track, until):
-        track = replay(step, track, until)
+        track = original(step, track, until)
         key = track.members[0]
         path = track.paths[key]
         moved = path._replace(poses=se2.compose(np.array([stray_m, 0.0, 0.0]), path.poses))
         return replace(track, paths={**track.paths, key: moved})
 
-    monkeypatch.setattr(handover, "_replay", stray)
+    monkeypatch.setattr(replay, "_replay", stray)
     log = simulate(
         Scenario(robots=3, area=10.0, steps=80, sensors=("range",), range_sigma=0.05, odometry_type="differential")
     )
@@ -107,7 +108,7 @@ def test_a_replay_must_end_near_the_solution_of_the_search(monkeypatch, stray_m,
 
 
 def test_a_pair_whose_merge_is_refused_is_not_located(monkeypatch):
-    monkeypatch.setattr(admission, "_find_strays", lambda *_: [(8.0, 1.25)])
+    monkeypatch.setattr(proposals, "_find_strays", lambda *_: [(8.0, 1.25)])
     for estimate in estimates_of(errand_log([[circles(k, 32)] for k in range(3)]), [17.0, 22.0, 27.0, 32.0]):
         assert all(peer.status is Status.AMBIGUOUS and peer.hypotheses for peer in estimate.peers.values())
 

@@ -40,7 +40,7 @@ class State(Enum):
 class Evidence(Enum):
     """What a test can report about a robot. Events spell it by its first name."""
 
-    ADMITTED = auto()
+    ADMITTED = INITIATED = auto()
     """A track has it."""
     PASSED = auto()
     """It has passed its last verification."""
@@ -77,7 +77,7 @@ _FAULTY = frozenset({State.RELOCALIZING, State.EXCLUDED})
 _UNTRACKED = _FAULTY | {State.SEARCHED}
 
 _ROWS: tuple[tuple[Collection[State], Evidence, State], ...] = (
-    (_UNTRACKED, Evidence.ADMITTED, State.TENTATIVE),
+    (_UNTRACKED, Evidence.INITIATED, State.TENTATIVE),
     (_UNTRACKED, Evidence.KNOWN, State.CONFIRMED),
     ({State.TENTATIVE}, Evidence.PASSED, State.CONFIRMED),
     ({State.CONFIRMED}, Evidence.DOUBT, State.TENTATIVE),

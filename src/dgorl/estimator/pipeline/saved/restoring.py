@@ -21,7 +21,7 @@ from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, checkpoint_due, checkpoint_settled
-from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, admit
+from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, initiate_track
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import WorldFrame
 
@@ -104,5 +104,5 @@ def _restore_track(step: Step, saved: SavedComponent, *, has_other_sensors: bool
         has_other_sensors=has_other_sensors,
         sources=[(keys[each.name], has_heading) for each in saved.members for has_heading in each.sources],
     )
-    track = admit(step.view, proposal)
+    track = initiate_track(step.view, proposal)
     return track.as_origin() if isinstance(track, Track) else None

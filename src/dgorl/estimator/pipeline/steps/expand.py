@@ -20,7 +20,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, Refusal, admit, refuse
+from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, Refusal, initiate_track, refuse
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import select_in_world
 from dgorl.estimator.world.monte_carlo.placing import passes_map
@@ -47,7 +47,7 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
                 continue
             if not passes_map(checkpoint.particle_filters, component, step):
                 continue
-            started = admit(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
+            started = initiate_track(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
             if isinstance(started, Track):
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]

@@ -52,7 +52,7 @@ def report_members(checkpoint: Checkpoint, given: Set[SegmentKey]) -> Checkpoint
     members = {key for track in checkpoint.tracks for key in track.component.segments}
     unverified = {key for track in checkpoint.tracks for key in track.unverified}
     robots = checkpoint.robots.after(Evidence.LEFT, checkpoint.robots.in_state(*TRACKED).keys() - members)
-    robots = robots.after(Evidence.KNOWN, members & given).after(Evidence.ADMITTED, members)
+    robots = robots.after(Evidence.KNOWN, members & given).after(Evidence.INITIATED, members)
     robots = robots.after(Evidence.UNVERIFIED, unverified).after(Evidence.RANGES_AGREE, members - unverified)
     return replace(checkpoint, robots=robots)
 

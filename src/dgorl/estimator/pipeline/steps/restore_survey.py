@@ -15,7 +15,7 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, admit
+from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, initiate_track
 from dgorl.estimator.tracking.track import Track
 from dgorl.measurements import START_SIGMA
 
@@ -37,5 +37,5 @@ def restore_survey(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     covariance = np.diag(np.tile(np.square(START_SIGMA), len(paths)))
     component = Component({**paths, WORLD_KEY: WORLD_POSES}, covariance=covariance)
     rest = remove_robots(checkpoint, paths.keys(), Evidence.UNSUPPORTED)
-    track = admit(step.view, Proposal(Origin.SURVEY, component, step.now))
+    track = initiate_track(step.view, Proposal(Origin.SURVEY, component, step.now))
     return replace(rest, tracks=(*rest.tracks, track.as_origin())) if isinstance(track, Track) else checkpoint

@@ -1,1 +1,1 @@
-"""Track initiation. ``proposals`` admits poses to the tracker, and ``replay`` starts from a solution of the search."""
+"""Track initiation. ``proposals`` tests proposed poses, and ``replay`` starts from a solution of the search."""

@@ -1,4 +1,4 @@
-"""Admits proposed poses to a track. It widens their covariance, tests them, and logs the reason for a refusal.
+"""Initiates a track from proposed poses. It widens their covariance, tests them, and logs the reason for a refusal.
 
 Poses from the search, fixes, a saved state and every other source go through it. Their covariance is widened by what
 their source has ignored. Refusals are logged at the level ``DEBUG``.
@@ -25,7 +25,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.initiation.replay import find_continued, hand_over, spread_by_calibration
+from dgorl.estimator.tracking.initiation.replay import find_continued, spread_by_calibration, start_by_replay
 from dgorl.estimator.tracking.start import start_track
 from dgorl.estimator.tracking.track import Track
 from dgorl.se2 import Array
@@ -34,7 +34,7 @@ _LOG = logging.getLogger("dgorl.estimator")
 
 
 class Origin(Enum):
-    """Where proposed poses come from."""
+    """Where proposed poses come from. Pickled events hold these texts, so they cannot change."""
 
     SEARCH = "the search"
     MAP = "the search on the site map"
@@ -46,9 +46,9 @@ class Origin(Enum):
 
 
 class Admission(Enum):
-    """How proposed poses enter a track."""
+    """How proposed poses enter a track. Pickled events fix this name, and other code uses ``Initiation``."""
 
-    ADMITTED = auto()
+    ADMITTED = INITIATED = auto()
     FUSED = auto()
     """They agree with the track, and only correct it."""
     REPLACES = auto()
@@ -61,8 +61,11 @@ class Admission(Enum):
     """Their dispute has ended without them."""
 
 
+Initiation = Admission
+
+
 class Refusal(Enum):
-    """Why proposed poses are not admitted."""
+    """Why proposed poses are refused. Pickled events hold these texts, so they cannot change."""
 
     UNDETERMINED = "the measurements leave a pose undetermined"
     STRAYED = "the handover to the tracker ends far from them"
@@ -73,7 +76,7 @@ class Refusal(Enum):
 
 
 class Accuracy(NamedTuple):
-    """The σ of a proposed position, and the largest that is admitted."""
+    """The σ of a proposed position, and the largest that is accepted."""
 
     sigma_m: float
     limit_m: float
@@ -88,7 +91,7 @@ class Proposal:
     stamp: float
     before: Sequence[Track] = ()
     optimistic: Array | None = None
-    """The part of the component's covariance that ignores a correlation. A handover computes its own covariance."""
+    """The part of the component's covariance that ignores a correlation. A replay computes its own covariance."""
     has_other_sensors: bool = False
     """Whether the poses were estimated with other settings of the sensors."""
     coarse: Sequence[CoarsePose] = ()
@@ -104,7 +107,7 @@ class Proposal:
     """Those that the poses ``with_own_fix`` must reach."""
 
 
-def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
+def initiate_track(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
     """Return the track that has the proposed poses, or the reason against it. The parts then stay apart."""
     component = proposal.component
     for each in proposal.accuracies:
@@ -116,26 +119,26 @@ def admit(view: MeasurementView, proposal: Proposal) -> Track | Refusal:
         if proposal.origin is not Origin.SEARCH:
             track = _start(view, proposal).with_sources(proposal.sources)
             by_operator = proposal.origin is Origin.OPERATOR
-            _report_admission(proposal)
+            _report_initiation(proposal)
             return track.with_pose_origins(
                 proposal.with_own_fix, by_operator=by_operator, are_unverified=proposal.is_unverified
             )
-        track, new = hand_over(view, component, proposal.stamp, proposal.before, proposal.coarse)
+        track, new = start_by_replay(view, component, proposal.stamp, proposal.before, proposal.coarse)
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)
     if strays := _find_strays(track, component, new):
         shift_m, limit_m = max(strays)
         return refuse(proposal.origin, new, proposal.stamp, Refusal.STRAYED, shift_m=shift_m, limit_m=limit_m)
-    _report_admission(proposal)
+    _report_initiation(proposal)
     return track
 
 
-def _report_admission(proposal: Proposal) -> None:
+def _report_initiation(proposal: Proposal) -> None:
     component = proposal.component
     members = set(component.members)
     if proposal.origin is Origin.MAP:  # The particles have found one robot, and say nothing about the others.
         members -= {key for track in proposal.before for key in track.component.segments}
-    report(EventKind.ADMISSION, members, proposal.origin, Admission.ADMITTED, sigma_m=_largest_sigma(component))
+    report(EventKind.INITIATION, members, proposal.origin, Initiation.INITIATED, sigma_m=_largest_sigma(component))
 
 
 def _largest_sigma(component: Component) -> float:
@@ -156,7 +159,7 @@ def find_driven(view: MeasurementView, track: Track, now: float) -> set[SegmentK
 
 def refuse(origin: Origin, keys: Collection[SegmentKey], stamp: float, refusal: Refusal, **numbers: float) -> Refusal:
     """Report why the poses of some segments are refused at ``stamp`` seconds, and return that reason."""
-    report(EventKind.ADMISSION, keys, origin, refusal, **numbers)
+    report(EventKind.INITIATION, keys, origin, refusal, **numbers)
     names = ", ".join(sorted(key.robot for key in keys))
     _LOG.debug("At %.1f s, the poses of %s from %s are refused: %s.", stamp, names, origin.value, refusal.value)
     return refusal

@@ -3,7 +3,7 @@
 The graph ignores slow errors and most of the calibration. It therefore only gives loose poses for an earlier time, from
 which the tracker filters to the present with its own model. If some members were tracked before, their track goes back
 to that time too, and the newcomers join each of its hypotheses. No measurement of that track then counts twice.
-Only the best solution is handed over, because a replay does not choose reliably among several.
+Only the best solution is replayed, because a replay does not choose reliably among several.
 
 The replay covers up to 30 s. The merge is refused if the replay and the graph then disagree about a peer's position by
 more than 25 % of its distance. That happens where the measurements fit a whole arc of positions, as in a column that
@@ -39,14 +39,14 @@ from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
-from dgorl.estimator.tracking.initiation.tuning import ADMISSION
+from dgorl.estimator.tracking.initiation.tuning import INITIATION
 from dgorl.estimator.tracking.start import start_track
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.se2 import Array
 
 
-def hand_over(
+def start_by_replay(
     view: MeasurementView,
     component: Component,
     stamp: float,
@@ -90,7 +90,7 @@ def hand_over(
 
 def spread_by_calibration(is_affected: Sequence[bool]) -> Array:
     """Return the covariance (3m, 3m) that a wrong calibration gives those of m poses that it affects."""
-    return np.diag(np.outer(is_affected, ADMISSION.calibration_sigmas).ravel() ** 2)
+    return np.diag(np.outer(is_affected, INITIATION.calibration_sigmas).ravel() ** 2)
 
 
 def _spread_by_noise(step: Step, component: Component, window: Window, rows: Indices, new: Set[int]) -> Array:
@@ -106,7 +106,7 @@ def _spread_by_noise(step: Step, component: Component, window: Window, rows: Ind
             window = whole
             of_excess[sorted(blocked), :2] = _core.EXCESS_SIGMA_M**2
     of_graph = native.covariance(window.problem, window.problem.initial, rows)
-    return np.asarray(ADMISSION.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
+    return np.asarray(INITIATION.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
 
 
 def _find_measured(window: Window) -> set[int]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class AdmissionTuning:
+class InitiationTuning:
     """Values that are the same for every team."""
 
     replay_variance_factor: float = 9.0
@@ -15,4 +15,4 @@ class AdmissionTuning:
     """The σ in meters and radians that is added to a pose which was estimated with another calibration."""
 
 
-ADMISSION = AdmissionTuning()
+INITIATION = InitiationTuning()

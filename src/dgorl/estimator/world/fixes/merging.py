@@ -22,7 +22,7 @@ from dgorl.estimator.tracking.initiation.proposals import (
     Origin,
     Proposal,
     Refusal,
-    admit,
+    initiate_track,
     refuse,
     refusing_undetermined,
 )
@@ -76,7 +76,7 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     in_world = Accuracy(found.sigma, FIXES.position_sigma_m)
     alone = replace(_propose(step, component, found, _EMPTY_WORLD, [own]), accuracies=[in_world])
     if world is None:
-        return admit(step.view, alone)
+        return initiate_track(step.view, alone)
     known = with_covariance(step, world)
     sigmas = _measure_sigmas(known)
     pairs = (pair for pair in recent_contacts(step.view, step.now) if not component.sequences.keys().isdisjoint(pair))
@@ -85,9 +85,9 @@ def _merge(step: Step, own: Track | None, world: Track | None, keys: Sequence[Se
     limit = SEARCH.max_pair_sigma_ratio * SEARCH.min_ratio_distance_m if near else FIXES.position_sigma_m
     to_peers = Accuracy(hypot(found.sigma, min(near or sigmas.values())), limit)
     together = replace(_propose(step, component, found, known, [own, world]), accuracies=[in_world, to_peers])
-    merged = admit(step.view, together)
+    merged = initiate_track(step.view, together)
     has_drifted = min(sigmas.values()) > 2 * found.sigma
-    return admit(step.view, alone) if merged is Refusal.TOO_UNCERTAIN and has_drifted else merged
+    return initiate_track(step.view, alone) if merged is Refusal.TOO_UNCERTAIN and has_drifted else merged
 
 
 def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: SegmentKey, fix: Fix) -> Track:
@@ -102,7 +102,7 @@ def merge_at_fix(step: Step, own: Track | None, world: Track | None, key: Segmen
         proposal = replace(
             proposal, origin=Origin.OPERATOR, optimistic=None, sources=(), is_unverified=world is not None
         )
-    merged = admit(step.view, proposal)
+    merged = initiate_track(step.view, proposal)
     if isinstance(merged, Refusal):
         raise Undetermined(merged.value)
     return merged

@@ -19,7 +19,7 @@ from dgorl.estimator.integrity.witnesses import hear_track
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.tuning import STORE
-from dgorl.estimator.tracking.initiation.proposals import Admission, Origin
+from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import body_pose, propagate_fix
 from dgorl.estimator.world.fixes.merging import with_covariance
@@ -31,7 +31,7 @@ from dgorl.se2 import Array
 class Ruling(NamedTuple):
     """What becomes of an operator's ``pose`` in one second. ``fix`` is the pose to apply."""
 
-    admission: Admission
+    initiation: Initiation
     pose: OperatorPose
     fix: Fix
     spares_peers: bool = False
@@ -89,9 +89,9 @@ def note_pose(record: PoseRecord, fix: Fix) -> PoseRecord:
 def note_ruling(record: PoseRecord, ruling: Ruling) -> PoseRecord:
     """Return a record after the ruling on an operator's pose."""
     rest = record.without(Witness.OPERATOR)
-    if ruling.admission is Admission.DISMISSED:
+    if ruling.initiation is Initiation.DISMISSED:
         return rest
-    if ruling.admission is Admission.DISPUTED:
+    if ruling.initiation is Initiation.DISPUTED:
         assert record.operator is not None
         return rest.adding(record.operator._replace(pose=ruling.pose))
     return rest.adding(Finding(Witness.OPERATOR, Stance.SUPPORTS, ruling.pose.fix.stamp, pose=ruling.pose))
@@ -111,11 +111,11 @@ def rule_on_pose(step: Step, world: Track | None, key: SegmentKey, records: Pose
     """Return what a robot's new pose does. ``world`` is the track that has its estimate at the time of ``step``."""
     pose = _pose_of(records[key])
     if world is None:
-        return Ruling(Admission.REPLACES, pose, pose.fix)
+        return Ruling(Initiation.REPLACES, pose, pose.fix)
     records = hear_track(records, world)
     fix = pose.fix
     numbers = {}
-    admission = Admission.REPLACES
+    initiation = Initiation.REPLACES
     validation = validate(records, key, is_surveyed=world.fix_tests.is_surveyed)
     if judge(records[key].without(Witness.OPERATOR)) is WorldStatus.USABLE and not _is_only_attempt(
         world, key, records
@@ -124,14 +124,14 @@ def rule_on_pose(step: Step, world: Track | None, key: SegmentKey, records: Pose
         if compared.has_heading:
             numbers = {"chi_square": compared.chi_square, "limit": FIXES.agreeing_chi_square}
         if compared.has_heading and compared.chi_square <= FIXES.agreeing_chi_square:
-            admission = Admission.FUSED
+            initiation = Initiation.FUSED
         elif not compared.has_heading and (completed := _keep_position(compared, fix, step.now)) is not None:
-            admission = Admission.GIVES_HEADING
+            initiation = Initiation.GIVES_HEADING
             fix = completed
         elif validation.of_pose and not pose.is_repeated:
-            admission = Admission.DISPUTED
-    report(EventKind.ADMISSION, [key], Origin.OPERATOR, admission, **numbers)
-    return Ruling(admission, pose, fix, validation.of_peers)
+            initiation = Initiation.DISPUTED
+    report(EventKind.INITIATION, [key], Origin.OPERATOR, initiation, **numbers)
+    return Ruling(initiation, pose, fix, validation.of_peers)
 
 
 def settle_dispute(step: Step, world: Track | None, key: SegmentKey, records: PoseRecords) -> Ruling:
@@ -149,15 +149,15 @@ def settle_dispute(step: Step, world: Track | None, key: SegmentKey, records: Po
     # A witness that fails only later says nothing for the pose that it has contradicted.
     has_estimate = world is not None and key not in world.suspects
     is_opposed = has_estimate and validation.of_frame and not validation.of_pose
-    admission = Admission.DISPUTED
+    initiation = Initiation.DISPUTED
     if not has_estimate and travel_m <= FIXES.unseen_travel_m and not pose.has_turned:
-        admission = Admission.REPLACES
+        initiation = Initiation.REPLACES
         pose = OperatorPose(replace(pose.fix, stamp=step.now))
     elif travel_m > FIXES.settling_travel_m and not is_opposed:
-        admission = Admission.DISMISSED
-    if admission is not Admission.DISPUTED:
-        report(EventKind.ADMISSION, [key], Origin.OPERATOR, admission, lasted_s=step.now - disputed.stamp)
-    return Ruling(admission, pose, pose.fix, validation.of_peers)
+        initiation = Initiation.DISMISSED
+    if initiation is not Initiation.DISPUTED:
+        report(EventKind.INITIATION, [key], Origin.OPERATOR, initiation, lasted_s=step.now - disputed.stamp)
+    return Ruling(initiation, pose, pose.fix, validation.of_peers)
 
 
 def _pose_of(record: PoseRecord) -> OperatorPose:

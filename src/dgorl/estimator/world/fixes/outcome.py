@@ -16,7 +16,7 @@ from dgorl.estimator.optimization.graph.component import Link, Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.initiation.proposals import Admission, Origin, find_driven, refusing_undetermined
+from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, find_driven, refusing_undetermined
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.estimator.world.fixes.alignment import link_to_world
 from dgorl.estimator.world.fixes.merging import merge_by_fixes
@@ -34,7 +34,7 @@ from dgorl.estimator.world.frame import WorldFrame, WorldPoses, find_track_of, s
 from dgorl.measurements import WORLD, Fix
 from dgorl.sensing.faults import SensorFault, disputed_pose, ignored_pose
 
-_WITHOUT_EFFECT = (Admission.DISPUTED, Admission.DISMISSED)
+_WITHOUT_EFFECT = (Initiation.DISPUTED, Initiation.DISMISSED)
 
 
 @dataclass(frozen=True)
@@ -90,7 +90,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     effective = set(fused)
     for key in (key for key in with_fixes if key not in fused):
         ruling = rulings.get(key)
-        is_replaced = ruling is not None and ruling.admission not in _WITHOUT_EFFECT
+        is_replaced = ruling is not None and ruling.initiation not in _WITHOUT_EFFECT
         with refusing_undetermined(Origin.OPERATOR if is_replaced else Origin.FIXES, [key], now):
             if ruling is not None and is_replaced:
                 found = relocate(
@@ -106,7 +106,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, second.follow)
 
     ignored = {**before.world.ignored_poses, **_find_operator_stamps(view, now)}
-    for key in (key for key in new if key in effective or rulings[key].admission is Admission.DISPUTED):
+    for key in (key for key in new if key in effective or rulings[key].initiation is Initiation.DISPUTED):
         ignored.pop(key.robot, None)
     entered = select_in_world(tracks) - select_in_world(before.tracks)
     jumped = entered | found.relocated | effective
@@ -152,7 +152,7 @@ def _fuse_agreeing(
     second: _Second, tracks: Sequence[Track], rulings: Mapping[SegmentKey, Ruling]
 ) -> tuple[Sequence[Track], Mapping[SegmentKey, Fix]]:
     """Return the tracks with those of an operator's poses that agree with the estimate, and these poses."""
-    if fused := {key: each.fix for key, each in rulings.items() if each.admission is Admission.FUSED}:
+    if fused := {key: each.fix for key, each in rulings.items() if each.initiation is Initiation.FUSED}:
         with suppress(Undetermined):  # They then replace the estimate.
             return [second.fuse(track, fused) if track.component.has_world else track for track in tracks], fused
     return tracks, {}

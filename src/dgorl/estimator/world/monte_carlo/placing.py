@@ -13,7 +13,7 @@ from dgorl.configuration import site_map_of
 from dgorl.estimator.integrity.life_cycle.losses import without_members
 from dgorl.estimator.optimization.graph.component import Component, Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.tracking.initiation.proposals import Origin, Refusal, admit, refuse, refusing_undetermined
+from dgorl.estimator.tracking.initiation.proposals import Origin, Refusal, initiate_track, refuse, refusing_undetermined
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import WorldPose
 from dgorl.estimator.world.fixes.merging import propose_world_pose
@@ -96,7 +96,7 @@ def place_found(filters: Filters, step: Step, tracks: tuple[Track, ...], held: S
             continue
         with refusing_undetermined(Origin.MAP, [key], step.now):
             proposal = propose_world_pose(step, world, _to_world_pose(key, found))
-            merged = admit(step.view, replace(proposal, origin=Origin.MAP, is_unverified=False))
+            merged = initiate_track(step.view, replace(proposal, origin=Origin.MAP, is_unverified=False))
             if isinstance(merged, Track):
                 tracks = (*without_members((each for each in tracks if each is not world), {key}), merged)
     return tracks
