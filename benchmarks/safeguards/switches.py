@@ -86,8 +86,8 @@ SWITCHES: Mapping[str, Switch] = {
         _always(0),
         ("reversed_fixes",),
     ),
-    "parting": Switch(
-        "Parting", {"tracking.tuning:TRACKING.parting_sigma_m": inf}, ("parting",), "pipeline.steps.split:find_groups"
+    "split": Switch(
+        "Splitting", {"tracking.tuning:TRACKING.split_sigma_m": inf}, ("parting",), "pipeline.steps.split:find_groups"
     ),
     "initiation": Switch(
         "The widening in track initiation",

@@ -29,7 +29,7 @@ class EventKind(Enum):
     TRANSITION = auto()
     """A robot has another state in its life cycle."""
     REMOVAL = auto()
-    PARTING = auto()
+    PARTING = SPLIT = auto()
     DISCONTINUITY = auto()
     """The odometry of a robot continues in a new segment, which has no pose."""
     SOURCE = auto()

@@ -26,7 +26,7 @@ CODES = {
     EventKind.VERIFICATION: (Ruling, [None]),
     EventKind.TRANSITION: ([*Evidence, *UrgentEvidence], State),
     EventKind.REMOVAL: ([*Evidence, *UrgentEvidence], [None]),
-    EventKind.PARTING: ([Evidence.LEFT], [None]),
+    EventKind.SPLIT: ([Evidence.LEFT], [None]),
     EventKind.DISCONTINUITY: (Discontinuity, [None]),
     EventKind.SOURCE: (SourceEvidence, SourceState),
     EventKind.WORLD: (WorldEvidence, Scope),

@@ -26,6 +26,7 @@ from dgorl.estimator.expansion.agreement import (
     select_rigid_pairs,
 )
 from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
+from dgorl.estimator.expansion.dead_reckoned import place_by_ties, select_ties
 from dgorl.estimator.expansion.fit import find_faults
 from dgorl.estimator.expansion.guesses import candidate_graphs
 from dgorl.estimator.expansion.guesses.candidate_graphs import (
@@ -50,7 +51,6 @@ from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, 
 from dgorl.estimator.expansion.idle import has_rested, idle_hypothesis_set
 from dgorl.estimator.expansion.own_calibration import with_own_calibration
 from dgorl.estimator.expansion.propagation import propagate_hypotheses
-from dgorl.estimator.expansion.reunion import place_by_ties, select_ties
 from dgorl.estimator.expansion.straight import explain_ambiguity, find_curved_paths, needs_path_loss
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.vetoes import Veto, report_veto
@@ -90,7 +90,7 @@ def expand(
     unions = [side_by_side([h, *(c for c in added if not c.sequences.keys() & h.sequences.keys())]) for h in known]
     union = with_links(step, unions[0] if unions else side_by_side(added))
     graph = hypothesis_graph_of(view, union, groups, now, calibrates=True)
-    graph = replace(graph, ties=select_ties(step.coarse, graph.keys, graph.body[graph.newest]))
+    graph = replace(graph, ties=select_ties(step.dead_reckoned, graph.keys, graph.body[graph.newest]))
     k = view.configuration.candidates
     # The search treats each trajectory as a rigid shape, which the coarse graph preserves between its poses.
     shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), graph.drift(), step.seed)

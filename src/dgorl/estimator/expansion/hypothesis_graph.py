@@ -16,8 +16,8 @@ import numpy as np
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
+from dgorl.estimator.expansion.dead_reckoned import Tie, weigh_ties
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
-from dgorl.estimator.expansion.reunion import Tie, weigh_ties
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.graph.component import Component
@@ -101,7 +101,7 @@ class HypothesisGraph:
     """The diagonal (3,) of the weak prior's information matrix Π."""
     calibration: OwnCalibration | None = None
     ties: tuple[Tie, ...] = ()
-    """The coarse poses between bodies that have parted, which weigh the optima."""
+    """The dead-reckoned poses between bodies that have split, which weigh the optima."""
 
     @cached_property
     def _border(self) -> _core.Border | None:

@@ -83,7 +83,7 @@ class TeamNow(Deferring):
     tags: tuple[Tags, ...] = ()
     """The tags of each merged component, followed by those that single robots have located."""
     coasting: tuple[TeamState, ...] = ()
-    """The coarse poses of the components that have parted, newest first."""
+    """The dead-reckoned poses of the components that have split, newest first."""
     faults: tuple[SensorFault, ...] = ()
     """The radios that are silent at the underlying checkpoint, and the fixes that are wrong now."""
     fix_tests: FixTests = field(default_factory=FixTests)

@@ -432,7 +432,7 @@ class RobotView:
         return reason if is_restart else replace(reason, code=ReasonCode.FIX_UNCONFIRMED)
 
     def _coasting_with(self, key: SegmentKey) -> TeamState | None:
-        """Return the newest coarse poses that relate the ego to a member from which it has parted."""
+        """Return the newest dead-reckoned poses that relate the ego to a member from which it has split."""
         own = self._own.key if self._own else None
         return next((each for each in self._team.coasting if own in each.members and key in each.members), None)
 

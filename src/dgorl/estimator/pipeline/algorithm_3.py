@@ -30,7 +30,7 @@ from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map, plac
 from dgorl.estimator.pipeline.steps.restore_survey import restore_survey
 from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
 from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settle_disputes
-from dgorl.estimator.pipeline.steps.split import continue_coasting, part_components
+from dgorl.estimator.pipeline.steps.split import continue_coasting, split_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.pipeline.steps.verify import run_verifications
 from dgorl.estimator.pipeline.trace import extend_trace
@@ -82,8 +82,8 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         verified = run_verifications(report_doubts(calibrated, given, step), given, step, failures)
         settled = settle_disputes(verified, find_fix_tests(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
-        parted = part_components(remembered, step.view)
-        surveyed = restore_survey(report_members(parted, given), step)
+        split = split_components(remembered, step.view)
+        surveyed = restore_survey(report_members(split, given), step)
         mapped = localize_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
         merged = search_and_merge(mapped, mapped.applied_to(view), failures)
         placed = place_on_map(report_members(merged, given), previous, Step.at(merged.applied_to(view), now), failures)

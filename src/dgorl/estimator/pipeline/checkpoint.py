@@ -70,7 +70,7 @@ class Checkpoint:
     accidents: Accidents = field(default_factory=dict)
     """The accidents that the tracker has found within the stored history."""
     coasting: tuple[Track, ...] = ()
-    """The components that have parted, newest first. Odometry alone continues them (see ``steps.split``)."""
+    """The components that have split, newest first. Odometry alone continues them (see ``steps.split``)."""
     learned: Mapping[str, Learned] = field(default_factory=dict)
     """Each robot's calibration when it was last confirmed."""
     radios: Radios = field(default_factory=Radios)

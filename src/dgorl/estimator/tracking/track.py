@@ -178,7 +178,7 @@ class Track:
         return replace(self, core=core, paths=paths, priors=priors, snapshots=snapshots)
 
     def part_with(self, members: Set[SegmentKey]) -> Track | None:
-        """Return the track of a group that has parted from the other members, or None if it has only one."""
+        """Return the track of a group that has split from the other members, or None if it has only one."""
         part = self.without(set(self.component.segments) - members)
         if part is None or len(members) < 2:
             return None

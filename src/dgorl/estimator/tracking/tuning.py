@@ -21,8 +21,8 @@ class TrackingTuning:
     edge_age_s: float = 5.0
     """The published graph lists only measurements that are at most this many seconds old."""
 
-    parting_sigma_m: float = 10.0
-    """Groups without contact part at this σ of their relative position, which is too wide to linearize a range."""
+    split_sigma_m: float = 10.0
+    """Groups without contact split at this σ of their relative position, which is too wide to linearize a range."""
 
     jump_factor: float = 2.0
     """A correction is a jump if it exceeds this many times the status limits, which ordinary ones can reach."""

@@ -47,9 +47,9 @@ class Scope(Enum):
     ROBOT = auto()
     """One robot, which leaves its component."""
     COMPONENT = auto()
-    """The component of one robot. If that has the world frame, all coarse poses lose it too."""
+    """The component of one robot. If that has the world frame, all dead-reckoned poses lose it too."""
     TRACKED = auto()
-    """All robots, but their coarse poses stay."""
+    """All robots, but their dead-reckoned poses stay."""
     EVERYBODY = auto()
 
 

@@ -33,4 +33,4 @@ class DecisionLog:
 def _is_important(event: Event) -> bool:
     if event.kind is EventKind.REMOVAL:
         return event.cause is not Evidence.IGNORED  # Neighborhoods change all the time.
-    return isinstance(event.result, Initiation) or event.kind in (EventKind.PARTING, EventKind.WORLD)
+    return isinstance(event.result, Initiation) or event.kind in (EventKind.SPLIT, EventKind.WORLD)

@@ -206,7 +206,7 @@ NUMBERS: Mapping[str, str] = {
 }
 """The words for each number of an event. Those without a place for it are flags, and appear only if they are set."""
 
-_POSE_CHANGES = frozenset({EventKind.REMOVAL, EventKind.PARTING, EventKind.DISCONTINUITY, EventKind.WORLD})
+_POSE_CHANGES = frozenset({EventKind.REMOVAL, EventKind.SPLIT, EventKind.DISCONTINUITY, EventKind.WORLD})
 _ACCEPTANCES = frozenset({"admitted", "fused", "replaces", "gives_heading"})
 
 

@@ -44,7 +44,7 @@ def test_every_way_out_of_a_track_says_what_is_lost():
 
 
 def test_a_removed_robot_begins_its_schedule_again_and_a_merged_one_has_no_misfits():
-    record = Record(State.CONFIRMED, 3.0, VerificationSchedule(35.0, 35.0), unfit_checkpoints=2, parted_at=7.0)
+    record = Record(State.CONFIRMED, 3.0, VerificationSchedule(35.0, 35.0), unfit_checkpoints=2, split_at=7.0)
     removed = record.after(Evidence.LEFT)
     assert removed == Record(State.SEARCHED, 3.0, VerificationSchedule(), 2, 7.0)
     assert removed.after(Evidence.INITIATED) == Record(State.TENTATIVE, 3.0, VerificationSchedule(), 0, 7.0)

@@ -41,9 +41,9 @@ def with_record(checkpoint, key, *fields):
     ("evidence", "kept"),
     [
         (Evidence.IGNORED, {"hypotheses", "accidents", "noise", "calibration", "learned", "history"}),
-        (Evidence.LEFT, {"coarse pose", "accidents", "noise", "calibration", "learned", "history"}),
-        (Evidence.UNSUPPORTED, {"coarse pose", "calibration", "learned", "history"}),
-        (Evidence.CONTRADICTED, {"coarse pose"}),
+        (Evidence.LEFT, {"dead-reckoned pose", "accidents", "noise", "calibration", "learned", "history"}),
+        (Evidence.UNSUPPORTED, {"dead-reckoned pose", "calibration", "learned", "history"}),
+        (Evidence.CONTRADICTED, {"dead-reckoned pose"}),
         (Evidence.FAULT_LASTS, {"history"}),
     ],
 )
@@ -59,7 +59,7 @@ def test_a_removed_robot_keeps_only_what_its_evidence_leaves_intact(evidence, ke
 
     def belongings(checkpoint, key):
         found = {
-            "coarse pose": key in checkpoint.coasting[0].members,
+            "dead-reckoned pose": key in checkpoint.coasting[0].members,
             "accidents": key.robot in checkpoint.accidents,
             "noise": key.robot in checkpoint.odometry,
             "calibration": any(key.robot in each.robots for each in checkpoint.calibration.parameters),
@@ -77,7 +77,7 @@ def test_a_removed_robot_keeps_only_what_its_evidence_leaves_intact(evidence, ke
 
 
 @pytest.mark.parametrize("evidence", UrgentEvidence)
-def test_a_removal_between_checkpoints_is_reported_and_only_a_relocation_costs_the_coarse_pose(evidence):
+def test_a_removal_between_checkpoints_is_reported_and_only_a_relocation_costs_the_dead_reckoned_pose(evidence):
     checkpoint, _, (r1, r2, r3) = tracked_team()
     with collect_events(11.0) as events:
         rest = remove_poses(Poses(checkpoint.tracks, [checkpoint.tracks[0].coast()]), {r2}, evidence)
@@ -181,7 +181,7 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
 
 
 @pytest.mark.parametrize("cause", [None, "accident", "fault"])
-def test_a_coarse_pose_ends_with_an_accident_or_a_fault(cause):
+def test_a_dead_reckoned_pose_ends_with_an_accident_or_a_fault(cause):
     checkpoint, view, (_, _, r3) = tracked_team()
     (track,) = checkpoint.tracks
     coasting = track.coast()

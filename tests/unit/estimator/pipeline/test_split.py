@@ -1,4 +1,4 @@
-"""A component parts into the groups that neither measure each other nor know each other's position."""
+"""A component splits into the groups that neither measure each other nor know each other's position."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -8,8 +8,13 @@ import pytest
 
 from dgorl import se2
 from dgorl.estimator.integrity.life_cycle.robots import State
-from dgorl.estimator.pipeline.steps import split as parting
-from dgorl.estimator.pipeline.steps.split import continue_coasting, find_coarse_poses, find_groups, part_components
+from dgorl.estimator.pipeline.steps import split
+from dgorl.estimator.pipeline.steps.split import (
+    continue_coasting,
+    find_dead_reckoned_poses,
+    find_groups,
+    split_components,
+)
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from tests.support.checkpoints import hypotheses_about, tracked_team
 
@@ -29,7 +34,7 @@ def groups_of(sigmas, linked=(), has_world=False, direction=(1.0, 0.0)):
 
 
 @pytest.mark.parametrize("direction", [(1.0, 0.0), (0.0, 1.0), (0.6, 0.8)])
-def test_a_robot_without_contact_parts_at_a_sigma_of_ten_meters(direction):
+def test_a_robot_without_contact_splits_off_at_a_sigma_of_ten_meters(direction):
     assert groups_of([0.0, 0.0, 9.9], direction=direction) == [["r1", "r2", "r3"]]
     assert groups_of([0.0, 0.0, 10.1], direction=direction) == [["r1", "r2"], ["r3"]]
 
@@ -47,22 +52,24 @@ def test_the_world_stays_with_the_robots_that_know_it_well_or_else_best():
 
 def test_a_connected_team_does_not_part():
     checkpoint, view, _ = tracked_team()
-    assert part_components(checkpoint, view) is checkpoint
+    assert split_components(checkpoint, view) is checkpoint
 
 
-def test_a_lone_robot_is_searched_for_again_and_keeps_a_coarse_pose(monkeypatch):
+def test_a_lone_robot_is_searched_for_again_and_keeps_a_dead_reckoned_pose(monkeypatch):
     checkpoint, view, (r1, r2, r3) = tracked_team()
     (track,) = checkpoint.tracks
-    monkeypatch.setattr(parting, "find_groups", lambda *_: [{r1, r2, WORLD_KEY}, {r3}])
-    after = part_components(replace(checkpoint, hypothesis_sets=(hypotheses_about(track, [r1, r2]),)), view)
+    monkeypatch.setattr(split, "find_groups", lambda *_: [{r1, r2, WORLD_KEY}, {r3}])
+    after = split_components(replace(checkpoint, hypothesis_sets=(hypotheses_about(track, [r1, r2]),)), view)
     assert [each.members for each in after.tracks] == [(r1, r2, WORLD_KEY)]
     assert not after.hypothesis_sets
     assert [after.robots[key].state for key in (r1, r2, r3)] == [State.CONFIRMED, State.CONFIRMED, State.SEARCHED]
-    assert {after.robots[key].parted_at for key in (r1, r2, r3)} == {10.0}
-    coarse = {(each.reference, each.robot): each.pose for each in find_coarse_poses(after, view)}
-    assert coarse.keys() == {(r1, r2), (r1, r3), (r2, r3)}
-    assert coarse[r1, r3] == pytest.approx(se2.between(*(track.paths[key].poses[-1] for key in (r1, r3))), abs=0.05)
-    assert [len(find_coarse_poses(replace(after, stamp=stamp), view)) for stamp in (10.5, 11.0)] == [3, 0]
+    assert {after.robots[key].split_at for key in (r1, r2, r3)} == {10.0}
+    dead_reckoned = {(each.reference, each.robot): each.pose for each in find_dead_reckoned_poses(after, view)}
+    assert dead_reckoned.keys() == {(r1, r2), (r1, r3), (r2, r3)}
+    assert dead_reckoned[r1, r3] == pytest.approx(
+        se2.between(*(track.paths[key].poses[-1] for key in (r1, r3))), abs=0.05
+    )
+    assert [len(find_dead_reckoned_poses(replace(after, stamp=stamp), view)) for stamp in (10.5, 11.0)] == [3, 0]
 
 
 def test_an_older_coasting_track_is_dropped_once_newer_ones_relate_all_its_pairs():

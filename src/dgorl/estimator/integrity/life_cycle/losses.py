@@ -31,25 +31,25 @@ class Loss(NamedTuple):
     conclusions: bool = False
     """Its recent accidents and its odometry noise, which may only have excused a wrong pose."""
     calibration: bool = False
-    coarse_pose: bool = False
+    dead_reckoned_pose: bool = False
     tracked_parameters: bool = True
     """The states of its calibration in the track. They stay only if it returns to that track at once."""
 
 
 LOSSES: Mapping[Evidence | UrgentEvidence, Loss] = {
-    Evidence.IGNORED: Loss(coarse_pose=True),
+    Evidence.IGNORED: Loss(dead_reckoned_pose=True),
     Evidence.LEFT: Loss(hypotheses=True),
     Evidence.UNSUPPORTED: Loss(hypotheses=True, conclusions=True),
     Evidence.CONTRADICTED: Loss(hypotheses=True, conclusions=True, calibration=True),
-    Evidence.FAULT_LASTS: Loss(hypotheses=True, conclusions=True, calibration=True, coarse_pose=True),
+    Evidence.FAULT_LASTS: Loss(hypotheses=True, conclusions=True, calibration=True, dead_reckoned_pose=True),
     UrgentEvidence.HAS_DRIVEN: Loss(),
-    UrgentEvidence.RELOCATED: Loss(coarse_pose=True, tracked_parameters=False),
+    UrgentEvidence.RELOCATED: Loss(dead_reckoned_pose=True, tracked_parameters=False),
     UrgentEvidence.UNDETERMINED: Loss(),
 }
 
 
 class Poses(NamedTuple):
-    """The ``tracks`` of the components, and the ``coasting`` ones with the coarse poses."""
+    """The ``tracks`` of the components, and the ``coasting`` ones with the dead-reckoned poses."""
 
     tracks: Sequence[Track]
     coasting: Sequence[Track] = ()
@@ -62,7 +62,7 @@ def remove_poses(
     report(EventKind.REMOVAL, keys, evidence, **numbers)
     loss = LOSSES[evidence]
     tracks = without_members(before.tracks, keys, keeps_calibration=not loss.tracked_parameters)
-    return Poses(tracks, without_members(before.coasting, keys) if loss.coarse_pose else before.coasting)
+    return Poses(tracks, without_members(before.coasting, keys) if loss.dead_reckoned_pose else before.coasting)
 
 
 def without_members(

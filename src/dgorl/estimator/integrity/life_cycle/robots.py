@@ -67,7 +67,7 @@ class Evidence(Enum):
     UNSUPPORTED = auto()
     """What was concluded about it rests on a pose that is wrong."""
     LEFT = auto()
-    """It has lost its track without any fault, as in a parting."""
+    """It has lost its track without any fault, as in a split."""
     IGNORED = auto()
     """It lies outside the estimated neighborhood."""
 
@@ -110,8 +110,8 @@ class Record(NamedTuple):
     schedule: VerificationSchedule = VerificationSchedule()
     unfit_checkpoints: int = 0
     """At how many checkpoints in a row it has not fitted the search."""
-    parted_at: float = -inf
-    """When its component last parted. The search uses no older data of it."""
+    split_at: float = -inf
+    """When its component last split. The search uses no older data of it."""
 
     def after(self, evidence: Evidence, since: float | None = None) -> Record:
         """Return the record after a piece of evidence. A transition takes the time ``since``, if there is one."""

@@ -236,7 +236,7 @@ class _Surroundings:
         if self.view.given.site_map is None:
             return {}
         positions = {}
-        for state in reversed(self._states):  # The tracks come before the coarse poses, and replace them.
+        for state in reversed(self._states):  # The tracks come before the dead-reckoned poses, and replace them.
             if WORLD_KEY in state.members:
                 for key, seen in state.relative(WORLD_KEY).items():
                     if (current := self._segment(key.robot)) is not None and current.key == key:

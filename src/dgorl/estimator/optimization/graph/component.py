@@ -26,8 +26,8 @@ from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 
 
-class CoarsePose(NamedTuple):
-    """The ``pose`` (3,) of a robot relative to one that it has parted from, and its ``tangent`` covariance (3, 3)."""
+class DeadReckonedPose(NamedTuple):
+    """The ``pose`` (3,) of a robot relative to one that it has split from, and its ``tangent`` covariance (3, 3)."""
 
     reference: SegmentKey
     robot: SegmentKey
@@ -40,7 +40,8 @@ class Step:
     """The inputs of one checkpoint: measurements, trajectories and the time ``now``.
 
     For each trajectory segment that must be relocalized, ``valid_from`` gives the time from which its data is used.
-    Only the search needs ``formation``, the result of stage 1, and the ``coarse`` poses of robots that have parted.
+    Only the search needs ``formation``, the result of stage 1, and the ``dead_reckoned`` poses of robots that have
+    split.
     """
 
     view: MeasurementView
@@ -48,7 +49,7 @@ class Step:
     now: float
     valid_from: Mapping[SegmentKey, float] = field(default_factory=dict)
     formation: TeamFormation | None = None
-    coarse: Sequence[CoarsePose] = ()
+    dead_reckoned: Sequence[DeadReckonedPose] = ()
 
     @classmethod
     def at(cls, view: MeasurementView, now: float) -> Step:

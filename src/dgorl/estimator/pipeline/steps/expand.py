@@ -9,11 +9,11 @@ from math import inf
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.formation.tuning import OBSERVABILITY
-from dgorl.estimator.optimization.graph.component import CoarsePose, Component, Step, single_component
+from dgorl.estimator.optimization.graph.component import Component, DeadReckonedPose, Step, single_component
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.calibrate import calibrate
 from dgorl.estimator.pipeline.steps.judge_searched import report_fit
-from dgorl.estimator.pipeline.steps.split import find_coarse_poses
+from dgorl.estimator.pipeline.steps.split import find_dead_reckoned_poses
 from dgorl.estimator.pipeline.track_runner import left_out_of, merge_linked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
@@ -39,15 +39,17 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
     with failures.guard(key for each in singles for key in each.segments):
-        coarse = find_coarse_poses(checkpoint, view)
-        found = _expand_trusted_first(checkpoint, unblocked, components, coarse, held)
+        dead_reckoned = find_dead_reckoned_poses(checkpoint, view)
+        found = _expand_trusted_first(checkpoint, unblocked, components, dead_reckoned, held)
         for component in _select_merged(found, components):
             if lost := _find_lost(component, tracks, step.now):
                 refuse(Origin.SEARCH, lost, step.now, Refusal.UNDETERMINED)
                 continue
             if not passes_map(checkpoint.particle_filters, component, step):
                 continue
-            started = initiate_track(found.view, Proposal(Origin.SEARCH, component, step.now, tracks, coarse=coarse))
+            started = initiate_track(
+                found.view, Proposal(Origin.SEARCH, component, step.now, tracks, dead_reckoned=dead_reckoned)
+            )
             if isinstance(started, Track):
                 tracks = [*(each for each in tracks if component.sequences.keys().isdisjoint(each.members)), started]
         sets = [_withdraw_refused(each, tracks, held) for each in _select_open(found, [t.component for t in tracks])]
@@ -83,7 +85,7 @@ def _expand_trusted_first(
     checkpoint: Checkpoint,
     view: MeasurementView,
     components: Sequence[Component],
-    coarse: Sequence[CoarsePose],
+    dead_reckoned: Sequence[DeadReckonedPose],
     held: frozenset[SegmentKey],
 ) -> Expanded:
     """Search for the relative poses of components, and merge those that are confirmed.
@@ -92,10 +94,10 @@ def _expand_trusted_first(
     """
     valid_from = dict(checkpoint.robots.valid_from)
     for key, record in checkpoint.robots.records.items():
-        if record.parted_at > -inf:  # Older measurements would merge again what has parted.
-            oldest = max(record.parted_at - OBSERVABILITY.contact_s, view.horizon(record.parted_at))
+        if record.split_at > -inf:  # Older measurements would merge again what has split.
+            oldest = max(record.split_at - OBSERVABILITY.contact_s, view.horizon(record.split_at))
             valid_from[key] = max(valid_from.get(key, -inf), oldest)
-    step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, coarse)
+    step = Step(view, {}, checkpoint.stamp, valid_from, checkpoint.formation, dead_reckoned)
     excluded = checkpoint.robots.excluded
     trusted = [each for each in components if excluded.isdisjoint(each.segments)]
     of_trusted = [each for each in checkpoint.hypothesis_sets if excluded.isdisjoint(each.segments)]

@@ -1,10 +1,10 @@
-"""Lets a component part once its groups have lost contact, and keeps their coarse relative poses.
+"""Splits a component once its groups have lost contact, and keeps their dead-reckoned relative poses.
 
 One Gaussian cannot be corrected while some of its poses are too uncertain to linearize. Each group therefore gets a
 track of its own, and the search merges them when they meet again. Until then, a *coasting track* continues the whole
 component by odometry alone. A robot loses its pose in that track in an accident, a fault or a gap of its odometry.
 
-Robots that know their world positions well enough do not part. After a parting, the group with the best world position
+Robots that know their world positions well enough do not split. After a split, the group with the best world position
 keeps tracking the world, and the search ignores the older measurements.
 """
 
@@ -21,7 +21,7 @@ from dgorl.estimator.expansion.agreement import pair_relative
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
-from dgorl.estimator.optimization.graph.component import CoarsePose
+from dgorl.estimator.optimization.graph.component import DeadReckonedPose
 from dgorl.estimator.optimization.graph.propagation import relative_to
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
@@ -34,31 +34,31 @@ from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
 
 
-def part_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint:
-    """Return the checkpoint with a track for each group that has parted from the rest of its component."""
+def split_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint:
+    """Return the checkpoint with a track for each group that has split from the rest of its component."""
     now = checkpoint.stamp
     linked = recent_contacts(view, now)
     tracks: list[Track] = []
-    parted: list[Track] = []
+    split: list[Track] = []
     for track in checkpoint.tracks:
         groups = find_groups(track, linked, view)
         if len(groups) > 1:
             sigma_m = _measure_position_sigmas(*track.graph_state(view)).max()
-            numbers = {"groups": len(groups), "sigma_m": sigma_m, "limit_m": TRACKING.parting_sigma_m}
-            report(EventKind.PARTING, track.component.segments, Evidence.LEFT, **numbers)
-            parted.append(track)
+            numbers = {"groups": len(groups), "sigma_m": sigma_m, "limit_m": TRACKING.split_sigma_m}
+            report(EventKind.SPLIT, track.component.segments, Evidence.LEFT, **numbers)
+            split.append(track)
             tracks += filter(None, map(track.part_with, groups))
         else:
             tracks.append(track)
-    if not parted:
+    if not split:
         return checkpoint
-    keys = {key for track in parted for key in track.component.segments}
+    keys = {key for track in split for key in track.component.segments}
     divided = replace(
         checkpoint,
         tracks=tuple(tracks),
-        coasting=(*(track.coast() for track in parted), *checkpoint.coasting),
+        coasting=(*(track.coast() for track in split), *checkpoint.coasting),
         hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if keys.isdisjoint(each.segments)),
-        robots=checkpoint.robots.updated({key: checkpoint.robots[key]._replace(parted_at=now) for key in keys}),
+        robots=checkpoint.robots.updated({key: checkpoint.robots[key]._replace(split_at=now) for key in keys}),
     )
     return remove_robots(divided, keys - divided.tracked, Evidence.LEFT)
 
@@ -77,11 +77,11 @@ def find_groups(
     if len(connected_sets(edges)) == 1:
         return [set(track.members)]
     sigmas = _measure_position_sigmas(*track.graph_state(view))
-    is_known = sigmas[: len(keys), : len(keys)] < TRACKING.parting_sigma_m
+    is_known = sigmas[: len(keys), : len(keys)] < TRACKING.split_sigma_m
     edges += [(a, b) for a, b in np.argwhere(is_known).tolist()]
     if track.component.has_world:
         in_world = sigmas[-1, :-1]
-        holders = np.flatnonzero(in_world <= max(in_world.min(), TRACKING.parting_sigma_m / 2))
+        holders = np.flatnonzero(in_world <= max(in_world.min(), TRACKING.split_sigma_m / 2))
         edges += [(len(keys), k) for k in holders.tolist()]
     return [{track.members[k] for k in group} for group in connected_sets(edges)]
 
@@ -113,7 +113,7 @@ def continue_coasting(checkpoint: Checkpoint, runs: Sequence[Run], view: Measure
     return replace(checkpoint, coasting=tuple(kept))
 
 
-def find_coarse_poses(checkpoint: Checkpoint, view: MeasurementView) -> list[CoarsePose]:
+def find_dead_reckoned_poses(checkpoint: Checkpoint, view: MeasurementView) -> list[DeadReckonedPose]:
     """Return the relative pose of each pair in each coasting track, if both have current odometry."""
     keyframe = round(checkpoint.stamp * KEYFRAMES_PER_SECOND)
     found = []
@@ -122,5 +122,5 @@ def find_coarse_poses(checkpoint: Checkpoint, view: MeasurementView) -> list[Coa
         keys = track.component.segments
         current = [k for k, key in enumerate(keys) if track.paths[key].last >= keyframe - 1]
         for a, b in combinations(current, 2):
-            found.append(CoarsePose(keys[a], keys[b], *pair_relative(poses, covariance, a, b)))
+            found.append(DeadReckonedPose(keys[a], keys[b], *pair_relative(poses, covariance, a, b)))
     return found

@@ -19,7 +19,7 @@ import numpy as np
 from dgorl.errors import Undetermined
 from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.expansion.agreement import find_other_positions
-from dgorl.estimator.optimization.graph.component import CoarsePose, Component
+from dgorl.estimator.optimization.graph.component import Component, DeadReckonedPose
 from dgorl.estimator.optimization.graph.marginalization import prior_from_covariance
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
@@ -94,7 +94,7 @@ class Proposal:
     """The part of the component's covariance that ignores a correlation. A replay computes its own covariance."""
     has_other_sensors: bool = False
     """Whether the poses were estimated with other settings of the sensors."""
-    coarse: Sequence[CoarsePose] = ()
+    dead_reckoned: Sequence[DeadReckonedPose] = ()
     sources: Sequence[tuple[SegmentKey, bool]] = ()
     """The members whose fixes give the world frame, each with whether these have a heading."""
     with_own_fix: Sequence[SegmentKey] = ()
@@ -123,7 +123,7 @@ def initiate_track(view: MeasurementView, proposal: Proposal) -> Track | Refusal
             return track.with_pose_origins(
                 proposal.with_own_fix, by_operator=by_operator, are_unverified=proposal.is_unverified
             )
-        track, new = start_by_replay(view, component, proposal.stamp, proposal.before, proposal.coarse)
+        track, new = start_by_replay(view, component, proposal.stamp, proposal.before, proposal.dead_reckoned)
     except Undetermined:
         return refuse(proposal.origin, component.segments, proposal.stamp, Refusal.UNDETERMINED)
     if strays := _find_strays(track, component, new):

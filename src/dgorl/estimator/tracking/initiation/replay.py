@@ -19,14 +19,14 @@ from math import floor, inf, nextafter
 import numpy as np
 
 from dgorl import _core
-from dgorl.estimator.expansion.reunion import orient_parked
+from dgorl.estimator.expansion.dead_reckoned import orient_parked
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.calibration.likelihood import find_evidence
 from dgorl.estimator.optimization.calibration.priors import expected_covariance, find_provenance
 from dgorl.estimator.optimization.calibration.scatter import measure_scatter
 from dgorl.estimator.optimization.graph.component import (
-    CoarsePose,
     Component,
+    DeadReckonedPose,
     PoseSequence,
     Step,
     find_links,
@@ -51,7 +51,7 @@ def start_by_replay(
     component: Component,
     stamp: float,
     before: Sequence[Track],
-    coarse: Sequence[CoarsePose] = (),
+    dead_reckoned: Sequence[DeadReckonedPose] = (),
 ) -> tuple[Track, frozenset[SegmentKey]]:
     """Return the track of a component that was optimized up to ``stamp`` seconds, and the members that are new in it.
 
@@ -82,7 +82,7 @@ def start_by_replay(
     # With far too little noise, the tracker would take most ranges for blocked ones, and never learn better.
     noise = {**view.sensors.estimated_noise, **measure_scatter(window, view.sensors)}
     view = view.with_sensors(replace(view.sensors, estimated_noise=noise))
-    oriented = orient_parked(replace(early, covariance=covariance), component, coarse)
+    oriented = orient_parked(replace(early, covariance=covariance), component, dead_reckoned)
     start = start_track(view, oriented, begin, earlier, stamp)
     track = _replay(step, replace(start, labels=view.sensors.left_out.since(begin)), stamp)
     return track, frozenset(component.segments[k] for k in new)

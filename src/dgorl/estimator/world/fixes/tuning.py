@@ -15,8 +15,8 @@ class FixTuning:
     """Positions without a heading are aligned with the paths of this many seconds, over which odometry is rigid."""
     heading_sigma_rad: float = 0.3
     """A component joins the world once its rotation is known this well, so that the tracker can linearize it."""
-    position_sigma_m: float = TRACKING.parting_sigma_m / 2
-    """Its position must be known this well too. Otherwise the component would part again at once."""
+    position_sigma_m: float = TRACKING.split_sigma_m / 2
+    """Its position must be known this well too. Otherwise the component would split again at once."""
     correction_sigmas: float = 2.0
     """A source corrects the pose of a parked robot if it steps by so many of its σ. Less may be noise."""
     agreeing_chi_square: float = 11.34

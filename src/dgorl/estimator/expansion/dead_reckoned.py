@@ -1,8 +1,8 @@
-"""Uses the coarse poses of components that have parted as a prior on the hypotheses of their reunion.
+"""Uses the dead-reckoned poses of components that have split as a prior on the hypotheses of their merge.
 
-A coarse pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can resolve a flip
-ambiguity, whose two solutions differ in heading or position. It also gives the heading of a robot that stands
-during the reunion.
+A dead-reckoned pose is too uncertain to be a factor of the graph. But it gives an initial guess, and it can resolve a
+flip ambiguity, whose two solutions differ in heading or position. It also gives the heading of a robot that stands
+during the merge.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.optimization.graph.component import CoarsePose, Component
+from dgorl.estimator.optimization.graph.component import Component, DeadReckonedPose
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
@@ -25,7 +25,7 @@ from dgorl.se2 import Array
 
 
 class Tie(NamedTuple):
-    """A coarse pose between the segments with the indices ``a`` and ``b`` of a graph."""
+    """A dead-reckoned pose between the segments with the indices ``a`` and ``b`` of a graph."""
 
     a: int
     b: int
@@ -33,8 +33,8 @@ class Tie(NamedTuple):
     tangent: Array
 
 
-def select_ties(known: Iterable[CoarsePose], keys: Sequence[SegmentKey], body: Indices) -> tuple[Tie, ...]:
-    """Return the most certain coarse poses that connect bodies without a cycle. ``body`` (n,) is that of each key."""
+def select_ties(known: Iterable[DeadReckonedPose], keys: Sequence[SegmentKey], body: Indices) -> tuple[Tie, ...]:
+    """Return the best dead-reckoned poses that connect bodies without a cycle. ``body`` (n,) is that of each key."""
     group = body.copy()
     ties = []
     present = (each for each in known if each.reference in keys and each.robot in keys)
@@ -67,7 +67,7 @@ def weigh_ties(ties: Iterable[Tie], poses: Array, covariance: Array, reach: floa
 
 
 def place_by_ties(ties: Iterable[Tie], poses: Array, body: Indices, newest: Indices) -> Array:
-    """Return a graph's poses (N, 3) with each tied body moved rigidly to its coarse pose."""
+    """Return a graph's poses (N, 3) with each tied body moved rigidly to its dead-reckoned pose."""
     placed = poses.copy()
     group = body.copy()
     for a, b, expected, _ in ties:
@@ -78,8 +78,8 @@ def place_by_ties(ties: Iterable[Tie], poses: Array, body: Indices, newest: Indi
     return placed
 
 
-def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePose]) -> Component:
-    """Give the robots that were stationary during a reunion their coarse heading, which no range shows.
+def orient_parked(start: Component, merged: Component, dead_reckoned: Iterable[DeadReckonedPose]) -> Component:
+    """Give the robots that were stationary during a merge their dead-reckoned heading, which no range shows.
 
     ``start`` holds the first poses of the component ``merged``, with the covariance of the last of these.
     """
@@ -87,7 +87,7 @@ def orient_parked(start: Component, merged: Component, coarse: Iterable[CoarsePo
     keys = start.segments
     paths = dict(start.sequences)
     covariance = start.covariance.copy()
-    present = [each for each in coarse if each.reference in keys and each.robot in keys]
+    present = [each for each in dead_reckoned if each.reference in keys and each.robot in keys]
     for a, b, pose, tangent in sorted(present, key=lambda each: float(each.tangent[2, 2])):
         variance = tangent[2, 2] / STATISTICS.filter.tempering
         for known, parked, turn in ((a, b, pose[2]), (b, a, -pose[2])):

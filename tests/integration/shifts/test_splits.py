@@ -1,4 +1,4 @@
-"""Robots that leave each other's reach part, keep what they know, and meet again."""
+"""Robots that leave each other's reach split up, keep what they know, and meet again."""
 
 from dataclasses import replace
 from functools import cache
@@ -39,7 +39,7 @@ def groups(checkpoint):
 
 
 @pytest.mark.parametrize("initial", ["known", "unknown"])
-def test_an_absent_robot_has_a_coarse_pose_until_it_is_merged_again(initial):
+def test_an_absent_robot_has_a_dead_reckoned_pose_until_it_is_merged_again(initial):
     estimates, checkpoints = replayed(initial)
     assert groups(checkpoints[AWAY]) == [["r1", "r2"]]
     assert not checkpoints[AWAY].hypothesis_sets
@@ -81,7 +81,7 @@ def test_the_team_frame_is_lost_only_by_the_absent_robot():
     assert estimates[END]["r3"].team_pose.jumps > estimates[60.0]["r3"].team_pose.jumps
 
 
-def test_a_coarse_pose_is_no_obstacle():
+def test_a_dead_reckoned_pose_is_no_obstacle():
     estimates, _ = replayed("unknown")
     obstacles = LostPeers().obstacles(AWAY, (0.0, 0.0, 0.0), estimates[AWAY]["r1"].peers)
     assert [peer.status for peer in obstacles] == [Status.TRACKED]
@@ -101,7 +101,7 @@ def test_a_tag_stays_with_the_robots_that_measure_it():
     assert estimates[AWAY]["r3"]["badge"].status not in LOCATED
 
 
-def test_the_smoother_spans_a_parting():
+def test_the_smoother_spans_a_split():
     log = log_of()
     ticks = dgorl.smooth(log, log.settings({"period": 5.0}), initial="unknown")
     estimates = {tick.stamp: tick.estimates for tick in ticks}
@@ -109,7 +109,7 @@ def test_the_smoother_spans_a_parting():
     assert_never_wrong(log, estimates)
 
 
-def test_late_data_gives_the_same_estimates_across_a_parting():
+def test_late_data_gives_the_same_estimates_across_a_split():
     log = log_of()
     on_time = [known_at(m) for m in log.measurements]
     late = [(known_at(m) // 47 + 1) * 47 if isinstance(m, Odometry) else known_at(m) for m in log.measurements]
