@@ -57,7 +57,9 @@ SWITCHES: Mapping[str, Switch] = {
     "parked": Switch("Parked links", {f"{FILTER}.parked_aging": 1.0}, ("parked",)),
     "faults": Switch("The fault test", {f"{FILTER}.fault_cost": 1e9}, FAULTS),
     "exclusion": _bypass("Exclusion", "expansion.beam:find_faults", _always(frozenset()), (*FAULTS, "stuck")),
-    "accidents": Switch("Accidents", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)),
+    "odometry_faults": Switch(
+        "Odometry faults", {f"{FILTER}.stall_cost": 99.0, f"{FILTER}.failure_cost": 99.0}, ("stalled",)
+    ),
     "gyro": Switch(
         "The gyro checks",
         dict.fromkeys(("sensors.gyro:GyroCheck.after", "sensors.gyro:GyroRun.compared"), _argument(0)),

@@ -125,13 +125,13 @@ MotionModel motion_model(nb::handle values) {
   return {p[0], p[1], p[2], p[3], p[4], p[5], p[6], p[7], p[8], p[9], p[10], p[11], p[12], p[13], p[14]};
 }
 
-Accidents accidents_of(nb::handle rows) {
-  Accidents out;
+OdometryFaults odometry_faults_of(nb::handle rows) {
+  OdometryFaults out;
   if (nb::len(rows) == 0) return out;
-  const RowArgument<6> given("accidents", rows);
+  const RowArgument<6> given("odometry_faults", rows);
   for (const double* p = given.data(); p != given.data() + 6 * given.rows(); p += 6) {
     if (!std::isfinite(p[3] + p[4] + p[5]))
-      throw std::invalid_argument("accidents: the noise must be finite");
+      throw std::invalid_argument("odometry_faults: the noise must be finite");
     out.push_back({p[0], p[1], p[2] != 0.0 ? Wheels::kStalled : Wheels::kLost, p[3], p[4], p[5]});
   }
   return out;

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "dgorl/motion/accident.hpp"
+#include "dgorl/motion/odometry_fault.hpp"
 
 namespace nb = nanobind;
 
@@ -70,7 +70,7 @@ struct RowArgument : Argument<double> {
 };
 
 MotionModel motion_model(nb::handle values);
-Accidents accidents_of(nb::handle rows);
+OdometryFaults odometry_faults_of(nb::handle rows);
 std::vector<Pose> to_poses(const RowArgument<3>& rows);
 Eigen::MatrixXd joint_covariance(nb::handle covariance, nb::ssize_t poses);
 

@@ -35,11 +35,11 @@ std::vector<OdometryCalibration> calibrations_of(nb::handle calibration, std::si
 // concatenated over all segments.
 nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<std::int64_t>& first,
                     const std::vector<std::int64_t>& last, nb::handle calibration, nb::handle noise,
-                    const std::vector<nb::handle>& accidents) {
+                    const std::vector<nb::handle>& odometry_faults) {
   if (first.size() != segments.size() || last.size() != segments.size())
     throw std::invalid_argument("first, last: must have one entry per segment");
-  if (!accidents.empty() && accidents.size() != segments.size())
-    throw std::invalid_argument("accidents: must have one entry per segment");
+  if (!odometry_faults.empty() && odometry_faults.size() != segments.size())
+    throw std::invalid_argument("odometry_faults: must have one entry per segment");
   const std::vector<OdometryCalibration> calibrations = calibrations_of(calibration, segments.size());
   std::vector<Vector3> factors;
   if (!noise.is_none()) {
@@ -51,13 +51,14 @@ nb::object odometry(const std::vector<SegmentPtr>& segments, const std::vector<s
   for (std::size_t k = 0; k < segments.size(); ++k) {
     if (first[k] < segments[k]->first() || first[k] > last[k] || last[k] > segments[k]->last())
       throw std::invalid_argument("first, last: must be keyframes of the segment");
-    const Accidents own = accidents.empty() ? Accidents() : accidents_of(accidents[k]);
+    const OdometryFaults own =
+        odometry_faults.empty() ? OdometryFaults() : odometry_faults_of(odometry_faults[k]);
     for (std::int64_t at = first[k]; at < last[k]; ++at) {
       const KeyframeInterval& interval = segments[k]->interval(at);
       Vector3 motion =
           calibration.is_none() ? interval.delta : segments[k]->corrected_motion(at, calibrations[k]);
       Matrix3 known = factors.empty() ? interval.information : interval.information_with(factors[k]);
-      apply_accidents(own, at, interval.gyro || segments[k]->is_gyro_aided, motion, known);
+      apply_odometry_faults(own, at, interval.gyro || segments[k]->is_gyro_aided, motion, known);
       delta.insert(delta.end(), motion.data(), motion.data() + 3);
       information.insert(information.end(), known.data(), known.data() + 9);
     }
@@ -182,7 +183,7 @@ void bind_segments(nb::module_& m) {
           },
           "stamp"_a);
   m.def("odometry", &odometry, "segments"_a, "first"_a, "last"_a, "calibration"_a = nb::none(),
-        "noise"_a = nb::none(), "accidents"_a = nb::tuple());
+        "noise"_a = nb::none(), "odometry_faults"_a = nb::tuple());
   m.attr("OUTAGE_S") = kOutage;
   m.attr("PARKED_SPEED") = kParkedSpeed;
   m.attr("TURN_RADIUS_M") = kTurnRadius;

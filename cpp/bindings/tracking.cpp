@@ -269,9 +269,9 @@ nb::tuple odometry_noise_of(const Run& run) {
   return nb::make_tuple(mixture.shares(), to_numpy(factors));
 }
 
-nb::list accidents_in(const Run& run) {
+nb::list odometry_faults_in(const Run& run) {
   nb::list out;
-  for (const auto& [member, a] : run.track->mixture.best().accidents)
+  for (const auto& [member, a] : run.track->mixture.best().odometry_faults)
     out.append(nb::make_tuple(member, a.start, a.end, a.wheels == Wheels::kStalled, a.position_noise,
                               a.heading_noise, a.gyro_noise));
   return out;
@@ -447,7 +447,7 @@ void bind_tracking(nb::module_& m) {
       .def("parameters", &parameters_of)
       .def("noise", &noise_of)
       .def("odometry_noise", &odometry_noise_of)
-      .def("accidents", &accidents_in)
+      .def("odometry_faults", &odometry_faults_in)
       .def("stall_probabilities", &stall_probabilities)
       .def("unverified", &unverified_members)
       .def("link_support", &link_support)

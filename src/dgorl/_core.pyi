@@ -539,14 +539,15 @@ class Component:
         noise: Sequence[float],
         antennas: Sequence[Sequence[float]],
         heights: ArrayLike | None = None,
-        accidents: Sequence[Sequence[float]] = (),
+        odometry_faults: Sequence[Sequence[float]] = (),
     ) -> None:
         """Add a trajectory segment, with the initial guess ``poses`` (K, 3) for its keyframes from ``first`` on.
 
         ``calibration`` (13,) holds the robot's odometry calibration as in :func:`apply_calibration`, and ``noise`` (3,)
         scales its odometry variances in x, y and θ. ``antennas`` lists its antenna positions (x, y, z) in its own
         frame, in meters. An empty list means one antenna at the origin. ``heights`` is as in :func:`heights_at`.
-        ``accidents`` holds the fields of each ``sensors.accidents.Accident``, by which the odometry is corrected.
+        ``odometry_faults`` holds the fields of each ``sensors.odometry_faults.OdometryFault``, by which the odometry is
+        corrected.
         """
     def add_measurements(
         self,
@@ -794,8 +795,8 @@ class TrackerRun:
         """Return the fields of ``sensors.noise.Noise`` for each table."""
     def odometry_noise(self) -> tuple[list[float], _Array]:
         """Return the shares of the H hypotheses, and the factors (H n, 3) on each member's odometry noise."""
-    def accidents(self) -> list[tuple[int, float, float, bool, float, float, float]]:
-        """Return the best hypothesis's recent accidents, each as its member and the fields of ``Accident``."""
+    def odometry_faults(self) -> list[tuple[int, float, float, bool, float, float, float]]:
+        """Return the best hypothesis's recent faults, each as its member and the fields of ``OdometryFault``."""
     def stall_probabilities(self) -> list[float]:
         """Return for each member the probability that it is stalled."""
     def unverified(self) -> list[int]:
@@ -905,13 +906,13 @@ def odometry(
     last: Sequence[int],
     calibration: ArrayLike | None = None,
     noise: ArrayLike | None = None,
-    accidents: Sequence[Sequence[Sequence[float]]] = (),
+    odometry_faults: Sequence[Sequence[Sequence[float]]] = (),
 ) -> tuple[_Array, _Array]:
     """Return the preintegrated odometry from keyframe ``first`` to keyframe ``last`` of each of n trajectory segments.
 
     The results are the motions (K, 3) between successive keyframes and their information (K, 3, 3), concatenated over
     all segments. ``calibration`` (n, 13) is as in :func:`apply_calibration`. ``noise`` (n, 3) scales each segment's
-    odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry. ``accidents`` is
+    odometry variances in x, y and θ, but not the noise that is added for gaps in the odometry. ``odometry_faults`` is
     empty, or holds those of each segment as in :meth:`Component.add_member`.
     """
 

@@ -316,10 +316,10 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
     for (const int k : kept_links) part.links.push_back(h.links[k]);
     part.choices.odd.reset();
     part.choices.stalled = part.choices.lost = part.choices.lifted = part.choices.creeping = {};
-    for (const auto& [there, accident] : h.accidents) {
+    for (const auto& [there, odometry_fault] : h.odometry_faults) {
       const int member = poses_here[there];
       if (member < 0 || member >= kMaxOddRobots) continue;
-      part.accidents.emplace_back(member, accident);
+      part.odometry_faults.emplace_back(member, odometry_fault);
       part.choices.set_wheels(member, h.choices.wheels_of(there));
     }
     for (int k = 0; k < size(); ++k) {

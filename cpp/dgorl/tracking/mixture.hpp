@@ -191,7 +191,7 @@ struct Hypothesis {
   // time that a factor graph must leave out.
   std::vector<std::pair<int, Vector3>> paths = {};
   std::vector<RowKey> left_out = {};
-  std::vector<std::pair<int, Accident>> accidents = {};  // the recent ones, each with its member
+  std::vector<std::pair<int, OdometryFault>> odometry_faults = {};  // the recent ones, each with its member
   std::map<int, double> widenings = {};  // by parameter, the factor on its prior variance if that exceeds 1
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};

@@ -28,8 +28,8 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(stall_cost) X(stall_end_cost) \
-  X(accident_change_cost) X(lifting_cost) X(least_stall_speed) X(stall_position_noise) \
-  X(stall_heading_noise) X(creep_speed) X(creep_cost) X(accident_memory_s) X(short_shadowing_m) \
+  X(odometry_fault_change_cost) X(lifting_cost) X(least_stall_speed) X(stall_position_noise) \
+  X(stall_heading_noise) X(creep_speed) X(creep_cost) X(odometry_fault_memory_s) X(short_shadowing_m) \
   X(long_shadowing_m) X(shadowing_cost) X(tempering) \
   X(map_error_travel_m) X(gnss_error_time_s) X(gnss_shared_share) X(wrong_fix_sigmas) X(wrong_fix_m) \
   X(wrong_fix_rad) X(fix_pause_s) X(fix_yaw_rad) X(fix_delay_s) X(gnss_freedom) X(usual_error_sigmas) \

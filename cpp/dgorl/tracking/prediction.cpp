@@ -149,11 +149,11 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   if (const Wheels wheels = h.choices.wheels_of(number); wheels != Wheels::kRolling) {
     // Only wheels that spin shake a stalled robot.
     const double duration = wheels == Wheels::kStalled ? step.sum.moving : step.duration;
-    const Accident accident = accident_of(statistics, wheels, 0.0);
+    const OdometryFault odometry_fault = odometry_fault_of(statistics, wheels, 0.0);
     const bool senses_turn = member.odometry_record.senses_turn;
-    Vector3 variances = accident.variances(duration, senses_turn);
+    Vector3 variances = odometry_fault.variances(duration, senses_turn);
     // A gyro misses a part of a violent turn, but it does not rest during one.
-    if (senses_turn) variances.z() = accident.variances(step.sum.moving, senses_turn).z();
+    if (senses_turn) variances.z() = odometry_fault.variances(step.sum.moving, senses_turn).z();
     noise.diagonal() += variances;
   }
   // On average, the error of a heading arises halfway through the step.

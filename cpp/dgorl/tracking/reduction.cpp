@@ -97,7 +97,7 @@ void truncate(Mixture& mixture, const std::vector<Neighbor>& neighbors) {
   std::vector<std::pair<double, std::size_t>> ranks;
   for (std::size_t k = 0; k < all.size(); ++k) {
     // There is a trial of the class for each robot, and these would crowd out all else if their choices
-    // counted as variety. But an accident is unlikely, so a full mixture would drop it before any
+    // counted as variety. But an odometry fault is unlikely, so a full mixture would drop it before any
     // measurement.
     const bool is_of_robot = all[k].choices.odd.any() && all[k].choices.has_wheels_of(all.front().choices);
     const bool is_trial = is_of_robot && k > 0 && neighbors[k].distance == kDistinct;

@@ -25,8 +25,8 @@ namespace {
 constexpr double kStepsPerSecond = 4.0;
 // Other levels of the noise in position and in heading are tried in turn, each once in this many keyframes.
 constexpr std::int64_t kTrialPeriod = 6;
-// From this budget on, there is room for the accidents of each robot beside the other hypotheses.
-constexpr std::size_t kRoomForAccidents = 16;
+// From this budget on, there is room for the odometry faults of each robot beside the other hypotheses.
+constexpr std::size_t kRoomForOdometryFaults = 16;
 constexpr double kTurning = 0.1;  // A smaller turn between two keyframes [rad] shows no turn scale.
 constexpr double kLargestParameter = 200.0;  // No sensor has such an error, in any unit.
 constexpr double kMaxLinkMisfit = 25.0;      // limits the influence of one link on the misfit
@@ -143,11 +143,14 @@ std::vector<Blame> blame(const Track& track, const Hypothesis& h) {
   return blame_members(tests, find_aside(track), track.stamp);
 }
 
-bool has_room_for_accidents(const Mixture& mixture) { return mixture.budget() >= kRoomForAccidents; }
+bool has_room_for_odometry_faults(const Mixture& mixture) {
+  return mixture.budget() >= kRoomForOdometryFaults;
+}
 
-// Returns the members whose accidents are tried. Without room for all, that is the one whose links fit worst.
+// Returns the members whose odometry faults are tried. Without room for all, that is the one whose links fit
+// worst.
 std::vector<char> find_endangered(const Track& track) {
-  std::vector<char> out(track.mixture.size(), has_room_for_accidents(track.mixture));
+  std::vector<char> out(track.mixture.size(), has_room_for_odometry_faults(track.mixture));
   if (out.front()) return out;
   const std::vector<Blame> blames = blame(track, track.mixture.best());
   const auto worst = std::max_element(blames.begin(), blames.end(),
@@ -191,8 +194,9 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
     if (sum.moving == 0.0) continue;
     if (!questions_wheels) try_other_class(mixture, k);
     // A member whose links already fit badly has no time to lose.
-    if (evidence.is_ranged[k] && is_endangered[k] && (questions_wheels || !has_room_for_accidents(mixture)))
-      try_accidents(mixture, k, twist);
+    if (evidence.is_ranged[k] && is_endangered[k] &&
+        (questions_wheels || !has_room_for_odometry_faults(mixture)))
+      try_odometry_faults(mixture, k, twist);
   }
   const bool is_driving = *std::max_element(speeds.begin(), speeds.end()) > 0.0;
   if (is_driving && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
@@ -286,9 +290,9 @@ void add_kidnappings(const Track& track, Poses& poses) {
   }
 }
 
-// An accident is no fault. A hypothesis that explains the links by one limits the evidence against each
-// member.
-void excuse_accidents(const Track& track, std::vector<Blame>& blames) {
+// An odometry fault is no reason to exclude a robot. A hypothesis that explains the links by one limits the
+// evidence against each member.
+void excuse_odometry_faults(const Track& track, std::vector<Blame>& blames) {
   const Hypothesis& best = track.mixture.best();
   for (const Hypothesis& h : track.mixture.hypotheses) {
     if (h.choices.has_wheels_of(best.choices)) continue;
@@ -305,7 +309,7 @@ bool update_suspects(Track& track) {
   const double fault_cost = mixture.model->statistics.fault_cost;
   const std::vector<char> is_aside = find_aside(track);
   std::vector<Blame> blames = blame(track, mixture.best());
-  if (!select_suspects(blames, is_aside, fault_cost).empty()) excuse_accidents(track, blames);
+  if (!select_suspects(blames, is_aside, fault_cost).empty()) excuse_odometry_faults(track, blames);
   for (int k = 0; k < mixture.size(); ++k)
     if (is_aside[k] && now > track.aside[k].detected && blames[k].fits) track.aside[k].until = now;
   bool is_unchanged = true;
@@ -419,10 +423,10 @@ Window Track::window(Component component, double low) const {
   for (int k = 0; k < mixture.size(); ++k) {
     std::vector<Vector3>& poses = component.members[k].poses;
     if (mixture.members[k].is_beacon) std::fill(poses.begin(), poses.end(), mixture.graph_pose(best, k));
-    component.members[k].accidents.clear();
+    component.members[k].odometry_faults.clear();
   }
-  for (const auto& [member, accident] : best.accidents)
-    component.members[member].accidents.push_back(accident);
+  for (const auto& [member, odometry_fault] : best.odometry_faults)
+    component.members[member].odometry_faults.push_back(odometry_fault);
   component.left_out.insert(component.left_out.end(), best.left_out.begin(), best.left_out.end());
   std::sort(component.left_out.begin(), component.left_out.end());
   return {std::make_shared<Component>(std::move(component)), low, stamp};
@@ -435,11 +439,12 @@ Track Track::restarted(const std::vector<char>& members, const std::vector<char>
   Track out{mixture.marginal(members, links, parameters, keeps_world), stamp, {}, {}};
   out.jumps.setZero(out.mixture.size(), out.mixture.size());
   const auto is_old = [&](const auto& each) {
-    return each.second.end < stamp - mixture.model->statistics.accident_memory_s;
+    return each.second.end < stamp - mixture.model->statistics.odometry_fault_memory_s;
   };
   for (Hypothesis& h : out.mixture.hypotheses) {
     for (LinkBelief& link : h.links) link.innovations = link.spread = 0.0;
-    h.accidents.erase(std::remove_if(h.accidents.begin(), h.accidents.end(), is_old), h.accidents.end());
+    h.odometry_faults.erase(std::remove_if(h.odometry_faults.begin(), h.odometry_faults.end(), is_old),
+                            h.odometry_faults.end());
   }
   for (int k = 0; k < mixture.size(); ++k)
     if (members[k]) out.aside.push_back(aside[k].holds_at(stamp) ? Aside{aside[k].since, stamp} : Aside{});

@@ -8,7 +8,8 @@ namespace {
 // The state of a member's wheels is questioned once in this time [s].
 constexpr double kWheelTrialSpan = 2.0 / kKeyframesPerSecond;
 
-// An accident can end once it is at most this many nats behind the best hypothesis. A short one never leads.
+// An odometry fault can end once it is at most this many nats behind the best hypothesis. A short one never
+// leads.
 constexpr double kRecoveryMargin = 4.0;
 constexpr double kLeastCreep = 0.005;  // A lower speed [m/s] shows no heading within minutes.
 // Creep is tried for a heading with the first standard deviation [rad], and forgotten at the second.
@@ -19,10 +20,10 @@ void change_wheels(const Mixture& mixture, Hypothesis& h, int member, Wheels bef
                    const Vector3& twist) {
   const double now = mixture.members[member].stamp;
   h.choices.set_wheels(member, after);
-  for (auto& [owner, accident] : h.accidents)
-    if (owner == member) accident.end = std::min(accident.end, now);
+  for (auto& [owner, odometry_fault] : h.odometry_faults)
+    if (owner == member) odometry_fault.end = std::min(odometry_fault.end, now);
   if (after != Wheels::kRolling)
-    h.accidents.emplace_back(member, accident_of(mixture.model->statistics, after, now));
+    h.odometry_faults.emplace_back(member, odometry_fault_of(mixture.model->statistics, after, now));
   if (before != Wheels::kStalled && after != Wheels::kStalled) return;
   const bool senses_turn = mixture.members[member].odometry_record.senses_turn;
   // The robot stops or starts at some time between two trials.
@@ -39,7 +40,7 @@ bool may_stall(const Mixture& mixture, const Vector3& twist) {
 
 }  // namespace
 
-Accident accident_of(const FilterStatistics& statistics, Wheels wheels, double start) {
+OdometryFault odometry_fault_of(const FilterStatistics& statistics, Wheels wheels, double start) {
   if (wheels == Wheels::kStalled)
     return {start, INFINITY, wheels, statistics.stall_position_noise, statistics.stall_heading_noise, 0.0};
   const double heading = statistics.failure_heading_noise;
@@ -48,7 +49,7 @@ Accident accident_of(const FilterStatistics& statistics, Wheels wheels, double s
           heading, wheels == Wheels::kLifted ? heading : 0.0};
 }
 
-void try_accidents(Mixture& mixture, int member, const Vector3& twist) {
+void try_odometry_faults(Mixture& mixture, int member, const Vector3& twist) {
   const FilterStatistics& statistics = mixture.model->statistics;
   if (mixture.members[member].robot == kNoRobot || member >= kMaxOddRobots ||
       mixture.best().choices.wheels_of(member) != Wheels::kRolling)
@@ -78,11 +79,11 @@ void try_recoveries(Mixture& mixture, int member, const Vector3& twist) {
     const double cost = is_stalled ? statistics.stall_end_cost : statistics.recovery_cost;
     branch(Wheels::kRolling, cost);
     if (is_stalled ? may_be_lost(mixture) : may_stall(mixture, twist))
-      branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.accident_change_cost);
+      branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.odometry_fault_change_cost);
     if (before == Wheels::kLost && mixture.members[member].odometry_record.senses_turn &&
         !is_parked(twist, 1.0))
       branch(Wheels::kLifted, statistics.lifting_cost);
-    // Without this, an accident would last for as long as nothing measures the robot.
+    // Without this, an odometry fault would last for as long as nothing measures the robot.
     mixture.hypotheses[k].weight += std::log1p(-std::exp(-cost));
   }
 }

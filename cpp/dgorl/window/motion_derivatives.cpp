@@ -22,7 +22,7 @@ MotionDerivatives differentiate(const Member& member, std::int64_t keyframe) {
     const OdometryCalibration changed(values.data());
     out.col(parameter) = (member.segment->corrected_motion(keyframe, changed) - expected) / kStep;
   }
-  if (is_stalled(member.accidents, keyframe))
+  if (is_stalled(member.odometry_faults, keyframe))
     out.topRows(member.segment->interval(keyframe).gyro ? 2 : 3).setZero();
   return out;
 }

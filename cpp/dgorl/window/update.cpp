@@ -24,7 +24,7 @@ Team propagate_team(const Window& window, const std::vector<Pose>& poses, const 
     const Member& member = component.members[k];
     motions.push_back(
         member.segment->propagate(now, component.motion, member.calibration.value_or(OdometryCalibration())));
-    if (Pose& delta = motions.back().delta; is_stalled(member.accidents, member.segment->newest(now)))
+    if (Pose& delta = motions.back().delta; is_stalled(member.odometry_faults, member.segment->newest(now)))
       delta = Pose(in_stall(delta.vec(), member.segment->senses_turn(now)).data());
     team.poses.push_back(poses[window.spans[k].newest()] * motions.back().delta);
   }

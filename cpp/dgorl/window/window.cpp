@@ -47,7 +47,7 @@ class Sensors {
     const bool gyro = segment_.uses_gyro(stamp);
     const TurnSource source = segment_.turn_source(gyro, stamp);
     twist_ = segment_.recent_twist(stamp - delay_);
-    const bool stands = is_stalled(member_.accidents, at.keyframe);
+    const bool stands = is_stalled(member_.odometry_faults, at.keyframe);
     const bool senses_turn = gyro || segment_.is_gyro_aided;
     const Vector3 offset = stands ? in_stall(at.offset.vec(), senses_turn) : at.offset.vec();
     if (stands) twist_ = in_stall(twist_, senses_turn);
@@ -153,8 +153,8 @@ void Window::add_member(const Member& member) {
                         ? member.segment->corrected_motion(span.first + k - 1, *member.calibration)
                         : step.delta);
     information.push_back(member.noise ? step.information_with(*member.noise) : step.information);
-    apply_accidents(member.accidents, span.first + k - 1, step.gyro || member.segment->is_gyro_aided,
-                    delta.back(), information.back());
+    apply_odometry_faults(member.odometry_faults, span.first + k - 1,
+                          step.gyro || member.segment->is_gyro_aided, delta.back(), information.back());
   }
 }
 
@@ -167,7 +167,7 @@ void Window::add_link(std::size_t number, double limit) {
     const Member& member = component->members.at(k);
     const Segment& segment = *member.segment;
     auto [keyframe, offset] = segment.locate(stamp);
-    const bool stands = is_stalled(member.accidents, keyframe);
+    const bool stands = is_stalled(member.odometry_faults, keyframe);
     if (stands) offset = Pose(in_stall(offset.vec(), segment.senses_turn(stamp)).data());
     if (stamp > limit || keyframe < spans[k].first || keyframe >= spans[k].first + spans[k].count)
       return {-1, offset.vec()};

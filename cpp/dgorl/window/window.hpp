@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "dgorl/graph/graph.hpp"
-#include "dgorl/motion/accident.hpp"
+#include "dgorl/motion/odometry_fault.hpp"
 #include "dgorl/obstacles/site.hpp"
 #include "dgorl/store/heights.hpp"
 #include "dgorl/store/table.hpp"
@@ -24,7 +24,7 @@ struct Member {
   std::optional<Vector3> noise;   // scales the odometry standard deviations in x, y and heading
   std::vector<Vector3> antennas;  // positions in the body frame [m]; empty means one at the origin
   std::vector<Height> heights;
-  Accidents accidents = {};
+  OdometryFaults odometry_faults = {};
 };
 
 // A radio that the tracker follows while it has no odometry. It may be that of a member.

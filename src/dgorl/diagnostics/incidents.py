@@ -9,7 +9,7 @@ from dgorl.diagnostics.fix_mounts import check_mounts
 from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import DgorlError
 from dgorl.estimator.events import Event
-from dgorl.estimator.sensors.accidents import Accidents
+from dgorl.estimator.sensors.odometry_faults import OdometryFaults
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
@@ -50,7 +50,7 @@ def check_incidents(
         ticks = replay(log, coarse if log.live is None else configuration, initial="unknown", egos=egos)
     except DgorlError:  # Other checks report why a log cannot be replayed.
         return
-    accidents: Accidents = {}
+    odometry_faults: OdometryFaults = {}
     end = 0.0
     outages: dict[SensorFault, float] = {}
     sources: dict[tuple[str, bool], Source] = {}
@@ -66,13 +66,13 @@ def check_incidents(
         accepted = (each for track in checkpoint.tracks for each in track.fix_tests.accepted)
         sources |= {(each.key.robot, each.has_heading): each for each in accepted}
         if with_stalls:
-            accidents, end = checkpoint.accidents_after(accidents), tick.stamp
+            odometry_faults, end = checkpoint.odometry_faults_after(odometry_faults), tick.stamp
     if (ranges := sum(blocked.values(), BlockedRanges())).is_notable:
         advice = ranges.advise(has_map=configuration.site_map is not None)
         yield (warning if ranges.is_harmful else note)(FIT, ranges.describe_share(), advice)
     yield from judge_outages(outages)
     yield from check_mounts(sources.values())
-    spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in accidents.items()}
+    spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in odometry_faults.items()}
     stalls = list_stalls(spans, find_overturned(events), links)
     yield from describe_stalls(stalls)
 

@@ -155,7 +155,7 @@ def _optimize(step: Step, run: Run, tracked: TeamState) -> TeamState:
     """Return the optimum of a track's last seconds, or the ``tracked`` state if there is none."""
     track = run.conclude()
     component = with_links(step, track.recent_window(run.track.stamp - TRACKING.graph_update_s))
-    sensors = replace(step.view.sensors, left_out=track.left_out, accidents=track.accidents)
+    sensors = replace(step.view.sensors, left_out=track.left_out, odometry_faults=track.odometry_faults)
     try:
         optimum = team_state(step.view.with_sensors(sensors), component, component.start, step.now)
     except Undetermined:  # The tracker's poses are then the only ones.

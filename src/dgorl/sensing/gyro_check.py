@@ -194,7 +194,7 @@ class GyroCheck(NamedTuple):
         if check.disputed is None:
             check = check._replace(disputed=(check._onset(recent), window.end), is_witnessed=False)
         if is_noisy and check.has_turned and check.scale and (check.scale == 1.0 or check.settled is not None):
-            # A fault lasts, so a disagreement that has ended was an accident.
+            # A gyro's fault lasts, so a disagreement that has ended was an odometry fault.
             if check.settled and _is_near((window.gyro or 0.0) / window.wheels, check.settled, check.scale):
                 return check
             if resting := check._find_rest():

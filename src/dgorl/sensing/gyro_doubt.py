@@ -42,13 +42,13 @@ class GyroDoubt(Struct, frozen=True):
             is_turn = min(abs(window.wheels), abs(check.scale * (window.gyro or 0.0))) > CHECK.least_window_rad
             slowest = min(self.slowest_verified_rate, window.peak_rate if is_turn else inf)
             return revise(doubt, disagreement=disagreement, slowest_verified_rate=slowest), 0.0
-        if self._is_accident(disagreement, check):
+        if self._is_odometry_fault(disagreement, check):
             return revise(doubt, disagreement=disagreement), 0.0
         disagreement, variance = disagreement.cover()
         since = min(self.since, window.end - disagreement.seconds) if variance else self.since
         return revise(doubt, disagreement=disagreement, since=since), variance
 
-    def _is_accident(self, disagreement: Disagreement, check: GyroCheck) -> bool:
+    def _is_odometry_fault(self, disagreement: Disagreement, check: GyroCheck) -> bool:
         """Return whether the wheels are to blame. Without the ranges' word, the record counts for ``patience_s``."""
         now = check.windows[-1].end
         if check.is_witnessed and check.asked_at > now - disagreement.seconds:

@@ -15,8 +15,8 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.connectivity import connected_sets
 from dgorl.estimator.optimization.graph.component import PoseSequence
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
-from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.sensors.models import Calibration, Parameter
+from dgorl.estimator.sensors.odometry_faults import OdometryFaults
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
@@ -93,7 +93,7 @@ class CausalRun:
         self.last = Checkpoint(-inf)
         self.calibrated = self.last
         """The newest checkpoint that had a component, and so the final calibration of the replay."""
-        self.accidents: Accidents = {}
+        self.odometry_faults: OdometryFaults = {}
         self.unverified: dict[float, set[str]] = {}
         """The robots that were off, or restarted and not confirmed yet, by the time of each checkpoint that has any."""
         self._accepted: list[tuple[float, _Sequences]] = []
@@ -125,7 +125,7 @@ class CausalRun:
         self._note_faults(checkpoint)
         if unverified := {key.robot for track in checkpoint.tracks for key in track.unverified}:
             self.unverified[stamp] = unverified
-        self.last, self.accidents = checkpoint, checkpoint.accidents_after(self.accidents)
+        self.last, self.odometry_faults = checkpoint, checkpoint.odometry_faults_after(self.odometry_faults)
         if checkpoint.components or not self.calibrated.components:
             self._note_calibration(checkpoint)
 

@@ -265,4 +265,6 @@ def with_levels(sensors: Sensors, calibration: Calibration, levels: Mapping[Sour
             factors[source[1]] = changed
         else:
             noise[source] = level.variance
-    return Sensors(calibration, noise, sensors.correlated_share, odometry_factors=factors, accidents=sensors.accidents)
+    return Sensors(
+        calibration, noise, sensors.correlated_share, odometry_factors=factors, odometry_faults=sensors.odometry_faults
+    )

@@ -231,7 +231,7 @@ class Smoother:
         noise = {source: min(level, 1.0) if source[0] == "range" else level for source, level in known.noise.items()}
         calibration = self._causal.find_typical_calibration()
         sensors = Sensors(calibration, noise, known.correlated_share, odometry_factors=known.odometry_factors)
-        sensors = replace(sensors, accidents=self._causal.accidents)
+        sensors = replace(sensors, odometry_faults=self._causal.odometry_faults)
         builders = [GraphBuilder(view, group) for group in self._causal.groups(view)]
         guesses = [(builder, find_initial_guess(view.with_sensors(sensors), builder)) for builder in builders]
         for _ in range(SMOOTHING.max_searches):

@@ -13,6 +13,6 @@ def test_a_robot_that_rolls_on_and_then_stands_keeps_its_heading():
     kept = [m for m in log.measurements if not (isinstance(m, Odometry) and m.robot == "r3" and 15 <= m.start < 27)]
     bridge = Displacement("r3", 15.0, 27.0, 1.5, 0.0, 0.0, (0.01, 0.0, 0.0, 0.01, 0.0, 0.001))
     estimates, checkpoints = follow(replace(log, measurements=in_order([*kept, bridge])), motion={"maximum_speed": 0.6})
-    assert not checkpoints[32.5].accidents
+    assert not checkpoints[32.5].odometry_faults
     assert estimates[40.0]["r1"]["r3"].status is Status.TRACKED
     assert world_error(log, estimates[40.0]["r3"]) < 0.1

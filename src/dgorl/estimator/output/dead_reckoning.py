@@ -16,10 +16,10 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.gyro import GYRO
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY, ODOMETRY_PARAMETERS, Calibration, Sensors
 from dgorl.estimator.sensors.odometry import motion_settings
+from dgorl.estimator.sensors.odometry_faults import in_stall
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.estimator.store.segments import Row, Segment, SegmentKey, is_missing, motion_values, odometry_row

@@ -15,9 +15,9 @@ from dgorl.estimator.integrity.silence.radios import Radios
 from dgorl.estimator.optimization.calibration.priors import typical_rssi_noise
 from dgorl.estimator.optimization.graph.component import Component
 from dgorl.estimator.pipeline.track_runner import TrackRunner, left_out_of
-from dgorl.estimator.sensors.accidents import Accidents, revise_accidents
 from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
+from dgorl.estimator.sensors.odometry_faults import OdometryFaults, revise_odometry_faults
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -67,8 +67,8 @@ class Checkpoint:
     """The robots that have lost their odometry and are not merged again yet."""
     alone: tuple[Track, ...] = ()
     """A track for each robot without a team that can locate tags by itself."""
-    accidents: Accidents = field(default_factory=dict)
-    """The accidents that the tracker has found within the stored history."""
+    odometry_faults: OdometryFaults = field(default_factory=dict)
+    """The odometry faults that the tracker has found within the stored history."""
     coasting: tuple[Track, ...] = ()
     """The components that have split, newest first. Odometry alone continues them (see ``steps.split``)."""
     learned: Mapping[str, Learned] = field(default_factory=dict)
@@ -105,37 +105,39 @@ class Checkpoint:
         """The best hypothesis of each hypothesis set."""
         return [each.hypotheses[0].component for each in self.hypothesis_sets]
 
-    def with_accidents_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
-        """Return the checkpoint with the accidents of some tracks, and no accidents before ``horizon`` seconds."""
-        tracked = {robot: own for track in tracks for robot, own in track.accidents.items()}
-        accidents = revise_accidents(self.accidents, tracked, kept=horizon, settled=self._settled, now=self.stamp)
-        return replace(self, accidents=accidents)
+    def with_odometry_faults_of(self, tracks: Iterable[Track], horizon: float) -> Checkpoint:
+        """Return the checkpoint with the odometry faults of some tracks, and none before ``horizon`` seconds."""
+        tracked = {robot: own for track in tracks for robot, own in track.odometry_faults.items()}
+        odometry_faults = revise_odometry_faults(
+            self.odometry_faults, tracked, kept=horizon, settled=self._settled, now=self.stamp
+        )
+        return replace(self, odometry_faults=odometry_faults)
 
-    def without_accidents_of(self, keys: Iterable[SegmentKey]) -> Checkpoint:
-        """Return the checkpoint without some robots' recent accidents, which may only have excused wrong poses."""
+    def without_odometry_faults_of(self, keys: Iterable[SegmentKey]) -> Checkpoint:
+        """Return the checkpoint without some robots' recent odometry faults, which may have excused wrong poses."""
         robots = {key.robot for key in keys}
         kept = {
             robot: tuple(each for each in own if robot not in robots or each.end < self._settled)
-            for robot, own in self.accidents.items()
+            for robot, own in self.odometry_faults.items()
         }
-        return replace(self, accidents={robot: own for robot, own in kept.items() if own})
+        return replace(self, odometry_faults={robot: own for robot, own in kept.items() if own})
 
-    def has_new_accident(self, robot: str) -> bool:
+    def has_new_odometry_fault(self, robot: str) -> bool:
         """Return whether a robot's wheels have not rolled at some time since the previous checkpoint."""
-        return any(each.end > self.stamp - CHECKPOINT_INTERVAL for each in self.accidents.get(robot, ()))
+        return any(each.end > self.stamp - CHECKPOINT_INTERVAL for each in self.odometry_faults.get(robot, ()))
 
-    def accidents_after(self, earlier: Accidents) -> Accidents:
-        """Return all accidents of a run so far, given that result for the previous checkpoint."""
+    def odometry_faults_after(self, earlier: OdometryFaults) -> OdometryFaults:
+        """Return all odometry faults of a run so far, given that result for the previous checkpoint."""
         recent = {
-            robot: tuple(each for each in self.accidents.get(robot, ()) if each.end >= self._settled)
-            for robot in {*earlier, *self.accidents}
+            robot: tuple(each for each in self.odometry_faults.get(robot, ()) if each.end >= self._settled)
+            for robot in {*earlier, *self.odometry_faults}
         }
-        return revise_accidents(earlier, recent, kept=-inf, settled=self._settled, now=self.stamp)
+        return revise_odometry_faults(earlier, recent, kept=-inf, settled=self._settled, now=self.stamp)
 
     @property
     def _settled(self) -> float:
-        """The tracker no longer revises the accidents that have ended before this time in seconds."""
-        return self.stamp - STATISTICS.filter.accident_memory_s
+        """The tracker no longer revises the odometry faults that have ended before this time in seconds."""
+        return self.stamp - STATISTICS.filter.odometry_fault_memory_s
 
     def runner(self, configuration: Configuration) -> TrackRunner:
         """Return what runs the tracks from this checkpoint on. It keeps the work that its callers share."""
@@ -167,6 +169,6 @@ class Checkpoint:
                 share = shadowing / (fading + shadowing)
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
-            findings = self.tagged_robots, self.accidents, self.learned, self.world.replaced_at
+            findings = self.tagged_robots, self.odometry_faults, self.learned, self.world.replaced_at
             self._sensors.append(Sensors(self.calibration, *noises, *findings))
         return self._sensors[0]

@@ -37,7 +37,7 @@ def remove_robots(
     names = {key.robot for key in keys}
     if loss.conclusions:
         odometry = {robot: noise for robot, noise in checkpoint.odometry.items() if robot not in names}
-        checkpoint = replace(checkpoint.without_accidents_of(keys), odometry=odometry)
+        checkpoint = replace(checkpoint.without_odometry_faults_of(keys), odometry=odometry)
     if loss.calibration:
         sound = [each for each in checkpoint.calibration.parameters if names.isdisjoint(each.robots)]
         learned = {robot: each for robot, each in checkpoint.learned.items() if robot not in names}

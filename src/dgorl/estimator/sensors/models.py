@@ -19,9 +19,9 @@ from numpy.typing import NDArray
 from dgorl.configuration import Configuration, Radio, supplied_names
 from dgorl.estimator.sensors import bearing, gyro, obstacles, odometry, rssi
 from dgorl.estimator.sensors import range as ranging
-from dgorl.estimator.sensors.accidents import Accidents
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.odometry_faults import OdometryFaults
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.estimator.sensors.priors import Spread, presumed_class, spread_of
@@ -303,7 +303,7 @@ class Sensors:
     """The estimates behind ``noise``, by kind of measurement."""
     tagged_robots: frozenset[str] = frozenset()
     """The robots that have lost their odometry and are not merged again yet. The tracker follows them as tags."""
-    accidents: Accidents = field(default_factory=dict)
+    odometry_faults: OdometryFaults = field(default_factory=dict)
     learned: Mapping[str, Learned] = field(default_factory=dict)
     """Each robot's calibration when it was last confirmed, with which it starts after a merge."""
     world_replaced_at: float = -inf

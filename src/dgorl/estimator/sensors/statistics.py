@@ -260,7 +260,7 @@ class FilterStatistics:
     stall_cost: float = 9.0  # chosen
     stall_end_cost: float = 2.0  # chosen
     """The cost of the start and the end of a stall in any one second."""
-    accident_change_cost: float = 2.0  # chosen
+    odometry_fault_change_cost: float = 2.0  # chosen
     """That of a change from a stall to a failure, or back."""
     lifting_cost: float = 2.0  # chosen
     """That of a gyro missing turns during a failure, as when its robot is lifted or hit hard."""
@@ -272,11 +272,11 @@ class FilterStatistics:
     creep_speed: float = 0.04  # chosen
     creep_cost: float = 1.0  # chosen
     """Below this reported speed in m/s, a robot may stand at this cost. Some odometry has an offset at rest."""
-    accident_memory_s: float = 30.0  # chosen
-    """The tracker can revise an accident until this long after its end."""
+    odometry_fault_memory_s: float = 30.0  # chosen
+    """The tracker can revise an odometry fault until this long after its end."""
 
     fault_cost: float = 6.0  # chosen
-    """The cost of a fault of one robot at one time, which neither an obstacle nor an accident explains."""
+    """The cost of a fault of one robot at one time, which neither an obstacle nor an odometry fault explains."""
     confirming_keyframes: float = 3.0  # chosen
     """After a restart or a first fix, the links of a robot get this many keyframes to object to its pose."""
     largest_second_order_m: float = 0.05  # chosen

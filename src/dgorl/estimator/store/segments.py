@@ -18,8 +18,8 @@ import numpy as np
 
 from dgorl import _core
 from dgorl.configuration import Motion
-from dgorl.estimator.sensors.accidents import Accident
 from dgorl.estimator.sensors.models import NOMINAL_ODOMETRY
+from dgorl.estimator.sensors.odometry_faults import OdometryFault
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import WORLD, Displacement, Odometry, RelativePose
@@ -68,7 +68,7 @@ class Segment(NamedTuple):
     key: SegmentKey
     core: _core.Segment
     calibration: Array | None = None
-    accidents: tuple[Accident, ...] = ()
+    odometry_faults: tuple[OdometryFault, ...] = ()
 
     @property
     def end(self) -> float:
@@ -76,18 +76,18 @@ class Segment(NamedTuple):
         return max(self.core.reported_until(inf), self.key.begin)
 
     def is_stalled(self, stamp: float) -> bool:
-        """Return whether the known accidents include a stall just before ``stamp`` seconds."""
-        return any(each.is_stall and each.start < stamp <= each.end for each in self.accidents)
+        """Return whether the known odometry faults include a stall just before ``stamp`` seconds."""
+        return any(each.is_stall and each.start < stamp <= each.end for each in self.odometry_faults)
 
 
 def odometry(segments: Sequence[Segment], first: Sequence[int], last: Sequence[int]) -> tuple[Array, Array]:
     """Return the motions (K, 3) between consecutive keyframes, and their information matrices (K, 3, 3).
 
     Each trajectory segment contributes its steps from keyframe ``first`` to keyframe ``last``, one segment after
-    another. The odometry calibration and the accidents are applied where they are known.
+    another. The odometry calibration and the odometry faults are applied where they are known.
     """
-    cores, accidents = [segment.core for segment in segments], [segment.accidents for segment in segments]
-    return _core.odometry(cores, first, last, odometry_calibration_of(segments), None, accidents)
+    cores, odometry_faults = [segment.core for segment in segments], [segment.odometry_faults for segment in segments]
+    return _core.odometry(cores, first, last, odometry_calibration_of(segments), None, odometry_faults)
 
 
 def odometry_calibration_of(segments: Sequence[Segment]) -> Array | None:

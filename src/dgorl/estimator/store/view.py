@@ -105,8 +105,10 @@ class MeasurementView:
         """Return the same segments by their keys."""
         found = sorted(segment for each in self.trajectories.values() for segment in each.segments)
         calibration = self.sensors.calibration.of_odometry.get
-        accidents = self.sensors.accidents.get
-        return {key: Segment(key, core, calibration(key.robot), accidents(key.robot, ())) for key, core, _, _ in found}
+        odometry_faults = self.sensors.odometry_faults.get
+        return {
+            key: Segment(key, core, calibration(key.robot), odometry_faults(key.robot, ())) for key, core, _, _ in found
+        }
 
     def segments_within(self, low: float, high: float) -> dict[SegmentKey, Segment]:
         """Return the segments that have odometry from ``low`` to ``high`` seconds, by their keys."""

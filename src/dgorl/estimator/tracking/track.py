@@ -24,12 +24,12 @@ from dgorl.estimator.optimization.graph.marginalization import excerpt, prior_fr
 from dgorl.estimator.optimization.graph.propagation import Tags, TagState, TeamState
 from dgorl.estimator.optimization.graph.window import load_into_core, window_of
 from dgorl.estimator.optimization.problem import Solution
-from dgorl.estimator.sensors.accidents import Accident, Accidents
 from dgorl.estimator.sensors.fix import mount_sigma
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry import top_speed
+from dgorl.estimator.sensors.odometry_faults import OdometryFault, OdometryFaults
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
@@ -103,12 +103,12 @@ class Track:
         return {key.robot: OdometryNoise(size[0], size[1], max(spread)) for key, size, spread in rows if not key.beacon}
 
     @property
-    def accidents(self) -> Accidents:
-        """The recent accidents of each robot according to the best hypothesis. Robots without any are listed too."""
+    def odometry_faults(self) -> OdometryFaults:
+        """The recent odometry faults of each robot in the best hypothesis. Robots without any are listed too."""
         keys = self.component.segments
-        found = self.core.start().accidents()
+        found = self.core.start().odometry_faults()
         return {
-            robot: tuple(sorted(Accident(*row[1:]) for row in found if keys[row[0]].robot == robot))
+            robot: tuple(sorted(OdometryFault(*row[1:]) for row in found if keys[row[0]].robot == robot))
             for robot in {key.robot for key in keys}
         }
 

@@ -60,8 +60,8 @@ def test_the_tracker_is_close_to_the_optimum(team: str, known: bool) -> None:
                 distances.append(np.sqrt(offset @ np.linalg.solve(optimum.covariance[:2, :2], offset)))
                 ratios.append(np.sqrt(np.trace(first[peer].covariance) / np.trace(optimum.covariance)))
     # The graph has neither slow errors nor classes of odometry, so its optimum differs by a part of the uncertainty.
-    # It also lacks the unlikely accidents, which move the tracker's mean while its odometry is not calibrated yet.
-    # With odometry errors, eight seeds give 0.61 to 0.72.
+    # It also lacks the unlikely odometry faults, which move the tracker's mean while its odometry is not calibrated
+    # yet. With odometry errors, eight seeds give 0.61 to 0.72.
     assert np.quantile(distances, 0.9) < 0.8
     assert max(distances) > 0.0 or not known
     assert np.quantile(ratios, [0.1, 0.9]) == pytest.approx(1.0, abs=0.25)

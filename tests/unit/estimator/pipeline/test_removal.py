@@ -20,13 +20,13 @@ from dgorl.estimator.pipeline.steps import judge_tracked as tracked
 from dgorl.estimator.pipeline.steps.judge_tracked import find_given, report_doubts, report_faults, report_members
 from dgorl.estimator.pipeline.steps.split import continue_coasting
 from dgorl.estimator.pipeline.steps.track import Followed, conclude_tracking
-from dgorl.estimator.sensors.accidents import Accident
+from dgorl.estimator.sensors.odometry_faults import OdometryFault
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.world.fixes.outcome import FixOutcome
 from tests.support.checkpoints import hypotheses_about, tracked_team
 
-ACCIDENT = (Accident(6.0, 8.0, True, 0.05, 0.1, 0.0),)
+ODOMETRY_FAULT = (OdometryFault(6.0, 8.0, True, 0.05, 0.1, 0.0),)
 
 
 def states(checkpoint):
@@ -40,8 +40,8 @@ def with_record(checkpoint, key, *fields):
 @pytest.mark.parametrize(
     ("evidence", "kept"),
     [
-        (Evidence.IGNORED, {"hypotheses", "accidents", "noise", "calibration", "learned", "history"}),
-        (Evidence.LEFT, {"dead-reckoned pose", "accidents", "noise", "calibration", "learned", "history"}),
+        (Evidence.IGNORED, {"hypotheses", "odometry faults", "noise", "calibration", "learned", "history"}),
+        (Evidence.LEFT, {"dead-reckoned pose", "odometry faults", "noise", "calibration", "learned", "history"}),
         (Evidence.UNSUPPORTED, {"dead-reckoned pose", "calibration", "learned", "history"}),
         (Evidence.CONTRADICTED, {"dead-reckoned pose"}),
         (Evidence.FAULT_LASTS, {"history"}),
@@ -54,13 +54,13 @@ def test_a_removed_robot_keeps_only_what_its_evidence_leaves_intact(evidence, ke
         with_record(checkpoint, r3, State.SUSPECTED),
         coasting=(track.coast(),),
         hypothesis_sets=(hypotheses_about(track, [r1, r2, r3]), hypotheses_about(track, [r1, r3])),
-        accidents=dict.fromkeys(("r1", "r3"), ACCIDENT),
+        odometry_faults=dict.fromkeys(("r1", "r3"), ODOMETRY_FAULT),
     )
 
     def belongings(checkpoint, key):
         found = {
             "dead-reckoned pose": key in checkpoint.coasting[0].members,
-            "accidents": key.robot in checkpoint.accidents,
+            "odometry faults": key.robot in checkpoint.odometry_faults,
             "noise": key.robot in checkpoint.odometry,
             "calibration": any(key.robot in each.robots for each in checkpoint.calibration.parameters),
             "learned": key.robot in checkpoint.learned,
@@ -127,10 +127,10 @@ def doubted(checkpoint, given=frozenset()):
     return {key.robot: each.schedule for key, each in after.robots.records.items() if each.state is not State.CONFIRMED}
 
 
-def test_an_accident_or_a_suspicion_makes_a_verification_due():
+def test_an_odometry_fault_or_a_suspicion_makes_a_verification_due():
     checkpoint, _, (_, r2, _) = tracked_team()
     assert not doubted(checkpoint)
-    assert doubted(replace(checkpoint, accidents={"r3": ACCIDENT})) == {"r3": VerificationSchedule(5.0)}
+    assert doubted(replace(checkpoint, odometry_faults={"r3": ODOMETRY_FAULT})) == {"r3": VerificationSchedule(5.0)}
     assert doubted(with_record(checkpoint, r2, State.SUSPECTED, 3.0, VerificationSchedule(35.0, 35.0))) == {
         "r2": VerificationSchedule(5.0)
     }
@@ -180,14 +180,14 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
     assert conclude_tracking(before, Followed([], [], [], [], FixOutcome(())), None, step).hypothesis_sets == sets[1:]
 
 
-@pytest.mark.parametrize("cause", [None, "accident", "fault"])
-def test_a_dead_reckoned_pose_ends_with_an_accident_or_a_fault(cause):
+@pytest.mark.parametrize("cause", [None, "odometry fault", "fault"])
+def test_a_dead_reckoned_pose_ends_with_any_fault(cause):
     checkpoint, view, (_, _, r3) = tracked_team()
     (track,) = checkpoint.tracks
     coasting = track.coast()
     before = replace(checkpoint, tracks=(track.without([r3]),), coasting=(coasting,))
-    if cause == "accident":
-        before = replace(before, accidents={"r3": ACCIDENT})
+    if cause == "odometry fault":
+        before = replace(before, odometry_faults={"r3": ODOMETRY_FAULT})
     if cause == "fault":
         before = with_record(before, r3, State.EXCLUDED, 5.0)
     after = continue_coasting(before, [coasting.run(view, (), 10.0)], view)

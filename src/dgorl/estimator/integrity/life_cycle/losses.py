@@ -29,7 +29,7 @@ class Loss(NamedTuple):
     hypotheses: bool = False
     """Every hypothesis set that contains it. Otherwise the sets only lose the robot."""
     conclusions: bool = False
-    """Its recent accidents and its odometry noise, which may only have excused a wrong pose."""
+    """Its recent odometry faults and its odometry noise, which may only have excused a wrong pose."""
     calibration: bool = False
     dead_reckoned_pose: bool = False
     tracked_parameters: bool = True

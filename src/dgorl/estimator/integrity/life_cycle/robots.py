@@ -47,7 +47,7 @@ class Evidence(Enum):
     KNOWN = auto()
     """A track has it from a known initial pose, which no search has chosen."""
     DOUBT = auto()
-    """It has had an accident, or the innovations of its component are too large."""
+    """It has had an odometry fault, or the innovations of its component are too large."""
     AWAITED = UNVERIFIED = auto()
     """It is switched off, has restarted, or has its pose from a fix."""
     CONFIRMED = RANGES_AGREE = auto()

@@ -14,8 +14,8 @@ import numpy as np
 from dgorl import _core, se2
 from dgorl.estimate import TeamFormation
 from dgorl.estimator.optimization.graph.tuning import GRAPH
-from dgorl.estimator.sensors.accidents import in_stall
 from dgorl.estimator.sensors.models import with_gyro_turn
+from dgorl.estimator.sensors.odometry_faults import in_stall
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey, odometry
 from dgorl.estimator.store.selection import pose_order, sample
 from dgorl.estimator.store.tuning import STORE

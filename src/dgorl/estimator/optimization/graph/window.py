@@ -143,8 +143,10 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
         antennas = list(view.mounted(robot).values()) if configuration.antennas else []
         calibration, noise = sensors.calibration.of_odometry.get(robot), sensors.odometry_noise(robot)
         heights = view.heights[robot].since(start) if robot in view.heights else None
-        (first, poses), accidents = component.sequences[key], sensors.accidents.get(robot, ())
-        core.add_member(view.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, accidents)
+        (first, poses), odometry_faults = component.sequences[key], sensors.odometry_faults.get(robot, ())
+        core.add_member(
+            view.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, odometry_faults
+        )
     robots = tuple(key.robot for key in keys)
     for kind in KINDS:
         name, sensor, model = kind.name, kind.sensor(configuration), MODELS[kind.name]

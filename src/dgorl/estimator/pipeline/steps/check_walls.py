@@ -73,7 +73,7 @@ def _continue_path(checkpoint: Checkpoint, key: SegmentKey, *, has_same_pose: bo
     now = checkpoint.stamp
     world = checkpoint.world
     path = world.paths.get(key, CheckedPath())
-    odometry_faults = (min(each.end, now) for each in checkpoint.accidents.get(key.robot, ()))
+    odometry_faults = (min(each.end, now) for each in checkpoint.odometry_faults.get(key.robot, ()))
     is_faulty = key in checkpoint.robots.inconsistent or world.sources.state_of(key.robot) is SourceState.DISPUTED
     operator = world.records[key].operator
     set_at = operator.stamp if operator is not None and operator.stance is Stance.SUPPORTS else -inf

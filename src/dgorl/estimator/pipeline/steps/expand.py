@@ -57,7 +57,7 @@ def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Fa
     robots = report_fit(checkpoint.robots, sets, step.now)
     on_map = {key: each for key, each in checkpoint.particle_filters.items() if key not in select_in_world(kept)}
     searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots, particle_filters=on_map)
-    return calibrate(searched.with_accidents_of(kept, view.horizon(step.now)), unblocked)
+    return calibrate(searched.with_odometry_faults_of(kept, view.horizon(step.now)), unblocked)
 
 
 def _find_hubs(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Component]:

@@ -90,13 +90,13 @@ def report_doubts(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) ->
             )
             # A wrong known pose makes ranges look blocked from the start.
             is_questioned = key in given and len(track.left_out.rows) > 0
-            has_accident = checkpoint.has_new_accident(key.robot)
-            is_doubted = is_mismatch or is_questioned or has_accident
+            has_odometry_fault = checkpoint.has_new_odometry_fault(key.robot)
+            is_doubted = is_mismatch or is_questioned or has_odometry_fault
             records[key] = _doubt(record) if is_doubted or record.state is State.SUSPECTED else record
             numbers[key] = {
                 "misfit": misfit,
                 "limit": TRACKING.reported_widening,
-                "accident": has_accident,
+                "accident": has_odometry_fault,
                 "restart": has_restarted,
                 "blocked_start": is_questioned,
             }

@@ -104,14 +104,14 @@ def _report(checkpoint: Checkpoint, evidence: WorldEvidence, tests: FixTests, /,
 def _count_misleading_docks(checkpoint: Checkpoint, tests: FixTests) -> int:
     """Return how many sources fell silent just as the ranges began to contradict their robots, or 0 unless most did.
 
-    One robot may have had an accident as it left its dock. If most have, the headings of the docks are wrong.
+    One robot may have had an odometry fault as it left its dock. If most have, the headings of the docks are wrong.
     """
     now = checkpoint.stamp
     pause_s = STATISTICS.filter.fix_pause_s
     misled = {robot for robot, since in checkpoint.world.sources.distrusted.items() if now - since <= pause_s}
     for source in tests.accepted:
         is_silent = TRACKING.fix_outlier_s < now - source.stamp <= LIFE_CYCLE.left_dock_s
-        onsets = (each.start for each in checkpoint.accidents.get(source.key.robot, ()))
+        onsets = (each.start for each in checkpoint.odometry_faults.get(source.key.robot, ()))
         if source.has_heading and is_silent and any(0.0 <= onset - source.stamp <= pause_s for onset in onsets):
             misled.add(source.key.robot)
     sound = {each.key.robot for each in tests.accepted} - misled

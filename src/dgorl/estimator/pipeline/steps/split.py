@@ -2,7 +2,8 @@
 
 One Gaussian cannot be corrected while some of its poses are too uncertain to linearize. Each group therefore gets a
 track of its own, and the search merges them when they meet again. Until then, a *coasting track* continues the whole
-component by odometry alone. A robot loses its pose in that track in an accident, a fault or a gap of its odometry.
+component by odometry alone. A robot loses its pose in that track in an odometry fault, when it is suspected, or in a
+gap of its odometry.
 
 Robots that know their world positions well enough do not split. After a split, the group with the best world position
 keeps tracking the world, and the search ignores the older measurements.
@@ -95,13 +96,13 @@ def _measure_position_sigmas(poses: Array, covariance: Array) -> Array:
 def continue_coasting(checkpoint: Checkpoint, runs: Sequence[Run], view: MeasurementView) -> Checkpoint:
     """Return the checkpoint with those of the coasting tracks in ``runs`` that still relate any pair of members.
 
-    A robot leaves them if its odometry has ended or is faulty, or if it has an accident.
+    A robot leaves them if its odometry has ended, if it is faulty, or if it has an odometry fault.
     """
     if not checkpoint.coasting:
         return checkpoint
     now = checkpoint.stamp
     current = set(view.segments_within(now - view.given.status.age, now))
-    rolling = {key for key in current if not checkpoint.has_new_accident(key.robot)}
+    rolling = {key for key in current if not checkpoint.has_new_odometry_fault(key.robot)}
     usable = (rolling | {WORLD_KEY}) - checkpoint.robots.valid_from.keys()
     related = {pair for track in checkpoint.tracks for pair in combinations(track.members, 2)}
     kept = []

@@ -76,7 +76,7 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         displaced=frozenset(),
         failed=frozenset(),
     )
-    return concluded.with_accidents_of(followed.tracks, step.view.horizon(step.now))
+    return concluded.with_odometry_faults_of(followed.tracks, step.view.horizon(step.now))
 
 
 def continue_tags(checkpoint: Checkpoint, followed: Followed, view: MeasurementView) -> Checkpoint:

@@ -1,9 +1,9 @@
 """Runs the verifications that are due at a checkpoint (see ``expansion.verification``), and reports their results.
 
 A tentative robot is verified after 5, 15 and 35 s, and is then confirmed. A verification cannot displace confirmed
-robots as long as their component has two. A suspicion, an accident or the reason code ``model_mismatch`` is a doubt,
-which brings a verification at once. After 30 s of mismatch, the result of the search replaces the solution in any case.
-Beacons take no part in a verification, and RSSI alone cannot decide one in 30 s.
+robots as long as their component has two. A suspicion, an odometry fault or the reason code ``model_mismatch`` is a
+doubt, which brings a verification at once. After 30 s of mismatch, the result of the search replaces the solution in
+any case. Beacons take no part in a verification, and RSSI alone cannot decide one in 30 s.
 """
 
 from __future__ import annotations

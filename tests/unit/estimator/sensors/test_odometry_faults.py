@@ -1,4 +1,4 @@
-"""The tracker's verdict on the wheels replaces the recent accidents, and corrects the odometry of every graph."""
+"""The tracker's verdict on the wheels replaces the recent odometry faults, and corrects the odometry of every graph."""
 
 from __future__ import annotations
 
@@ -9,30 +9,30 @@ import pytest
 
 from dgorl import Odometry
 from dgorl.configuration import Motion
-from dgorl.estimator.sensors.accidents import Accident, revise_accidents
+from dgorl.estimator.sensors.odometry_faults import OdometryFault, revise_odometry_faults
 from dgorl.estimator.store.segments import Trajectory, odometry
 from dgorl.evaluation.stalls import describe_stalls, list_stalls
 
 
 def stall(start, end):
-    return Accident(start, end, True, 0.05, 0.1)
+    return OdometryFault(start, end, True, 0.05, 0.1)
 
 
 def test_a_new_verdict_replaces_only_what_the_tracker_can_still_revise():
     earlier = {"r1": (stall(1, 2), stall(20, 25), stall(70, inf)), "r2": (stall(90, inf),), "r3": (stall(80, 85),)}
-    found = revise_accidents(earlier, {"r1": (stall(69, 95),), "r3": ()}, kept=10.0, settled=70.0, now=100.0)
+    found = revise_odometry_faults(earlier, {"r1": (stall(69, 95),), "r3": ()}, kept=10.0, settled=70.0, now=100.0)
     assert found == {"r1": (stall(20, 25), stall(69, 95)), "r2": (stall(90, 100.0),)}
 
 
 @pytest.mark.parametrize("has_gyro", [False, True])
 @pytest.mark.parametrize("is_stall", [False, True])
-def test_an_accident_changes_only_the_steps_that_it_covers_or_borders_on(has_gyro, is_stall):
+def test_an_odometry_fault_changes_only_the_steps_that_it_covers_or_borders_on(has_gyro, is_stall):
     trajectory = Trajectory("r1", Motion())
     trajectory.add([Odometry("r1", k / 2, (k + 1) / 2, 1.0, 0.2, gyro_aided=has_gyro) for k in range(10)])
     (segment,) = trajectory.segments
     reported, usual = odometry([segment], [0], [10])
-    accident = Accident(1.0, 4.0, is_stall, position_noise=0.2, heading_noise=0.1, gyro_noise=0.04)
-    delta, information = odometry([segment._replace(accidents=(accident,))], [0], [10])
+    odometry_fault = OdometryFault(1.0, 4.0, is_stall, position_noise=0.2, heading_noise=0.1, gyro_noise=0.04)
+    delta, information = odometry([segment._replace(odometry_faults=(odometry_fault,))], [0], [10])
     expected = reported.copy()
     expected[2:8] *= (0.0, 0.0, has_gyro) if is_stall else 1.0
     assert delta == pytest.approx(expected)

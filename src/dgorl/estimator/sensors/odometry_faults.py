@@ -1,4 +1,4 @@
-"""Accidents: the times in which a robot did not move as its odometry reports.
+"""Odometry faults: the times in which a robot did not move as its odometry reports.
 
 The tracker finds them. Every factor graph then corrects the odometry by them, so that no other part judges the wheels.
 """
@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 
-class Accident(NamedTuple):
+class OdometryFault(NamedTuple):
     """A stall, or else a slip or a push, from ``start`` to ``end`` seconds. The end is infinite while it lasts.
 
     It adds ``position_noise`` in m/√s to the odometry, and ``heading_noise`` or, with a gyro, ``gyro_noise`` in rad/√s.
@@ -23,8 +23,8 @@ class Accident(NamedTuple):
     gyro_noise: float = 0.0
 
 
-Accidents = Mapping[str, tuple[Accident, ...]]
-"""The accidents of each robot that has had any, in the order of time."""
+OdometryFaults = Mapping[str, tuple[OdometryFault, ...]]
+"""The odometry faults of each robot that has had any, in the order of time."""
 
 
 def in_stall(reported: Iterable[float], *, has_gyro: bool) -> tuple[float, float, float]:
@@ -33,10 +33,12 @@ def in_stall(reported: Iterable[float], *, has_gyro: bool) -> tuple[float, float
     return 0.0, 0.0, turn if has_gyro else 0.0
 
 
-def revise_accidents(earlier: Accidents, tracked: Accidents, *, kept: float, settled: float, now: float) -> Accidents:
-    """Return the ``earlier`` accidents with the tracker's verdict at ``now`` seconds, which names all tracked robots.
+def revise_odometry_faults(
+    earlier: OdometryFaults, tracked: OdometryFaults, *, kept: float, settled: float, now: float
+) -> OdometryFaults:
+    """Return the ``earlier`` faults with the tracker's verdict at ``now`` seconds, which names all tracked robots.
 
-    That verdict replaces the accidents that last beyond ``settled`` seconds. Those of a robot that is not tracked end
+    That verdict replaces the faults that last beyond ``settled`` seconds. Those of a robot that is not tracked end
     now. Those that ended before ``kept`` seconds are dropped.
     """
     found = {}

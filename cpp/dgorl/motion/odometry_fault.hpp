@@ -1,5 +1,5 @@
-// Accidents: the times in which a robot does not move as its odometry reports. The tracker finds them, and
-// every factor graph uses them.
+// Odometry faults: the times in which a robot does not move as its odometry reports. The tracker finds them,
+// and every factor graph uses them.
 #pragma once
 
 #include <vector>
@@ -12,7 +12,7 @@ namespace dgorl {
 // that is lifted or hit hard also turns in ways that its gyro misses.
 enum class Wheels : std::uint8_t { kRolling, kStalled, kLost, kLifted };
 
-struct Accident {
+struct OdometryFault {
   double start, end;  // [s]; the end is infinite while it lasts
   Wheels wheels;
   // The noise that it adds to the position [m/sqrt(s)], and to the heading without and with a gyro
@@ -26,7 +26,7 @@ struct Accident {
   }
 };
 
-using Accidents = std::vector<Accident>;
+using OdometryFaults = std::vector<OdometryFault>;
 
 // Returns what remains of a reported motion or twist in a stall.
 inline Vector3 in_stall(const Vector3& reported, bool has_gyro) {
@@ -34,10 +34,10 @@ inline Vector3 in_stall(const Vector3& reported, bool has_gyro) {
 }
 
 // Returns whether a robot is stalled from a keyframe to the next.
-bool is_stalled(const Accidents& accidents, std::int64_t keyframe);
+bool is_stalled(const OdometryFaults& odometry_faults, std::int64_t keyframe);
 
 // Corrects the motion and the information of the odometry from a keyframe to the next.
-void apply_accidents(const Accidents& accidents, std::int64_t keyframe, bool has_gyro, Vector3& motion,
-                     Matrix3& information);
+void apply_odometry_faults(const OdometryFaults& odometry_faults, std::int64_t keyframe, bool has_gyro,
+                           Vector3& motion, Matrix3& information);
 
 }  // namespace dgorl
