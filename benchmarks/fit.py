@@ -27,11 +27,11 @@ from dgorl.se2 import Array
 
 FITTED = (
     *(
-        f"classes.{name}.{axis}_noise"
+        f"odometry_models.{name}.{axis}_noise"
         for name in ("inertial", "encoders")
         for axis in ("forward", "lateral", "heading")
     ),
-    *(f"classes.{name}.heading_noise" for name in ("slipping", "skidding", "poor")),
+    *(f"odometry_models.{name}.heading_noise" for name in ("slipping", "skidding", "poor")),
     *(f"sensors.{name}" for name in ("shared_range_offset_m", "own_range_offset_m")),
     *(f"filter.{name}_time_s" for name in ("slow", "link_offset")),
     *(f"filter.{name}_cost" for name in ("raising", "lowering", "odd_robot", "failure")),

@@ -69,21 +69,23 @@ SourceModel source_of(nb::handle given) {
 }
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
-                const std::vector<double>& classes, std::array<double, 2> radio, bool learns,
+                const std::vector<double>& odometry_models, std::array<double, 2> radio, bool learns,
                 std::array<int, 2> levels, std::array<double, 3> jump, double wrong_scale, double tag_offset,
                 double antenna_offset, double routine_step) {
   TrackerModel model{
-      {},        {},      {},      classes, radio[0],    radio[1],   learns,         levels[0],
-      levels[1], jump[0], jump[1], jump[2], wrong_scale, tag_offset, antenna_offset, routine_step};
+      {},        {},      {},      odometry_models, radio[0],    radio[1],   learns,         levels[0],
+      levels[1], jump[0], jump[1], jump[2],         wrong_scale, tag_offset, antenna_offset, routine_step};
 #define DGORL_READ(name) model.statistics.name = field<double>(statistics, #name);
   DGORL_FILTER_STATISTICS(DGORL_READ)
 #undef DGORL_READ
-  require(!classes.empty() && classes.front() > 0.0, "classes: the first must be possible");
+  require(!odometry_models.empty() && odometry_models.front() > 0.0,
+          "odometry_models: the first must be possible");
   for (const nb::handle given : parameters) {
     ParameterModel parameter = parameter_of(given);
     require(is_parameter(parameter.parent, model.parameters.size()),
             "parameters: a parent must come before its children");
-    require(parameter.priors.size() == classes.size(), "parameters: must have a prior for each class");
+    require(parameter.priors.size() == odometry_models.size(),
+            "parameters: must have a prior for each odometry model");
     model.parameters.push_back(std::move(parameter));
   }
   for (const nb::handle given : sources) {
@@ -120,18 +122,19 @@ Mixture empty_mixture(const Model& given, const Builder& builder, nb::sequence r
                          field<std::vector<int>>(role, "offsets"),
                          newest / kKeyframesPerSecond,
                          field<int>(role, "robot")};
-    for (const nb::handle each : role.attr("classes"))
-      member.classes.push_back({Vector3(field<std::array<double, 3>>(each, "noise").data()),
-                                field<double>(each, "turning_noise"), field<double>(each, "slip"),
-                                field<double>(each, "command_log_odds")});
+    for (const nb::handle each : role.attr("odometry_models"))
+      member.odometry_models.push_back({Vector3(field<std::array<double, 3>>(each, "noise").data()),
+                                        field<double>(each, "turning_noise"), field<double>(each, "slip"),
+                                        field<double>(each, "command_log_odds")});
     const auto is_valid = [&](int index) { return is_parameter(index, model.parameters.size()); };
     require(member.offsets.size() == model.sources.size() && member.robot >= kNoRobot &&
                 std::all_of(member.offsets.begin(), member.offsets.end(), is_valid) &&
                 std::all_of(member.odometry.begin(), member.odometry.end(), is_valid),
             "roles: index out of range");
-    require(member.classes.empty() ||
-                (member.classes.size() == model.class_probabilities.size() && member.robot != kNoRobot),
-            "roles: a robot must have each class");
+    require(member.odometry_models.empty() ||
+                (member.odometry_models.size() == model.odometry_probabilities.size() &&
+                 member.robot != kNoRobot),
+            "roles: a robot must have each odometry model");
     mixture.members.push_back(std::move(member));
   }
   matching(builder, mixture);
@@ -164,9 +167,9 @@ Tracker join(const Run& run, const Model& model, const Builder& builder, nb::seq
     require(is_parameter(index, before.parameter_states.size()), "parameters: index out of range");
   require(anchor >= 0 && anchor < mixture.poses() && continued[anchor] >= 0,
           "anchor: must be a continued pose");
-  require(model.model->class_probabilities.size() >= before.model->class_probabilities.size() &&
+  require(model.model->odometry_probabilities.size() >= before.model->odometry_probabilities.size() &&
               model.model->sources.size() == before.model->sources.size(),
-          "model: must have the classes and sources of the earlier one");
+          "model: must have the odometry models and sources of the earlier one");
   const nb::ssize_t size = kPoseStates * std::count(continued.begin(), continued.end(), -1);
   const RowArgument<1> values("poses", poses, count_states(mixture.poses()));
   const Argument<double> joint("covariance", covariance, {size, size});
@@ -423,8 +426,8 @@ void bind_tracking(nb::module_& m) {
   m.attr("BLOCKED_SHARE") = kBlockedShare;
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a, "fault_cost"_a);
   nb::class_<Model>(m, "TrackerModel")
-      .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "classes"_a, "radio"_a,
-           "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0,
+      .def("__init__", &make_model, "statistics"_a, "parameters"_a, "sources"_a, "odometry_models"_a,
+           "radio"_a, "learns"_a, "levels"_a, "jump"_a, "wrong_scale"_a = 0.0, "tag_offset"_a = 0.0,
            "antenna_offset"_a = 0.0, "routine_step"_a = 0.0);
   nb::class_<Run>(m, "TrackerRun")
       .def("publish", &publish_run, "component"_a)

@@ -730,7 +730,7 @@ class TrackerModel:
     """What the tracker assumes about the sensors. Parameters are numbered, and -1 stands for none.
 
     ``statistics``, ``parameters`` and ``sources`` are the classes ``FilterStatistics``, ``CoreParameter`` and
-    ``CoreSource`` of ``estimator.tracking``. ``classes`` holds the probability of each class of odometry.
+    ``CoreSource`` of ``estimator.tracking``. ``odometry_models`` holds the probability of each odometry model.
 
     ``radio`` is the configured path-loss model. Unless the tracker ``learns``, parameters only widen its covariance.
     ``levels`` limits the odometry noise to these powers of two. A relative pose jumps if it changes by more than
@@ -745,7 +745,7 @@ class TrackerModel:
         statistics: object,
         parameters: Sequence[object],
         sources: Sequence[object],
-        classes: Sequence[float],
+        odometry_models: Sequence[float],
         radio: tuple[float, float],
         learns: bool,
         levels: tuple[int, int],

@@ -220,12 +220,12 @@ class Priors:
     speed_scale: float = 0.05
     """Standard deviation of the relative speed error.
 
-    Unless supplied, it is 0.025 to 0.1, depending on the class of odometry.
+    Unless supplied, it is 0.025 to 0.1, depending on the odometry model.
     """
     turn_scale: float = 0.15
     """Standard deviation of the relative turn error.
 
-    Unless supplied, it is 0.006 to 0.16, depending on the class of odometry.
+    Unless supplied, it is 0.006 to 0.16, depending on the odometry model.
     """
     range_scale: float = 0.03
     """Standard deviation of the relative range error.
@@ -235,12 +235,12 @@ class Priors:
     yaw_rate_bias: float = 0.01
     """Standard deviation of the turn rate bias, in rad/s.
 
-    Unless supplied, it is 0.0003 to 0.004, depending on the class of odometry. The curvature prior scales with it.
+    Unless supplied, it is 0.0003 to 0.004, depending on the odometry model. The curvature prior scales with it.
     """
     lag: float = 0.2
     """Standard deviation of the delay between reported and actual motion, in seconds.
 
-    Unless supplied, it is 0.07 to 0.2, depending on the class of odometry. The priors of the lever arm and the range
+    Unless supplied, it is 0.07 to 0.2, depending on the odometry model. The priors of the lever arm and the range
     delay scale with it.
     """
     path_loss_db: float = 6.0

@@ -1,4 +1,4 @@
-"""The method's tables of odometry classes agree with the tracker's statistics."""
+"""The method's tables of odometry models agree with the tracker's statistics."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ def rows_of(header):
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
 
 
-def test_each_class_is_listed_with_the_prior_of_its_turn_scale():
-    listed = {name.lower(): turns for name, _, turns in rows_of("| Class | Odometry | Turns |")}
-    assert listed.keys() == {each.name for each in fields(STATISTICS.classes)}
+def test_each_model_is_listed_with_the_prior_of_its_turn_scale():
+    listed = {name.lower(): turns for name, _, turns in rows_of("| Model | Odometry | Turns |")}
+    assert listed.keys() == {each.name for each in fields(STATISTICS.odometry_models)}
     for name, turns in listed.items():
-        odometry = getattr(STATISTICS.classes, name)
+        odometry = getattr(STATISTICS.odometry_models, name)
         assert f"within {ceil(round(100 * odometry.turn_scale, 6))} %" in turns.lower()
         assert (f"{odometry.typical_turn_scale:g} times" in turns) == (odometry.typical_turn_scale != 1.0)
 
 
-def test_each_odometry_type_is_listed_with_its_classes():
+def test_each_odometry_type_is_listed_with_its_models():
     listed = {
         kind: re.findall(r"\w[\w ]*", f"{usual}, {others}".lower())
-        for kinds, usual, others in rows_of("| Odometry type | Usual class | Other classes |")
+        for kinds, usual, others in rows_of("| Odometry type | Usual model | Other models |")
         for kind in re.findall(r"`(\w+)`", kinds) or [None]
     }
     assert listed == {
         kind: [*odds, *(f"{name} with a skid" for name in STATISTICS.skid_odds.get(kind, ()))]
-        for kind, odds in STATISTICS.class_odds.items()
+        for kind, odds in STATISTICS.model_odds.items()
     }

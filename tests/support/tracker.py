@@ -36,16 +36,17 @@ def model_of(
     priors=(),
     shared=(-1, -1, -1),
     sources=1,
-    classes=(1.0,),
+    odometry_models=(1.0,),
     parent=-1,
     can_be_blocked=False,
     is_cluttered=False,
     slow=None,
     **statistics,
 ):
-    """Return a model with white noise of the stated size, and by default no other choices than outliers and classes.
+    """Return a model with white noise of the stated size, whose default choices are outliers and odometry models.
 
-    ``priors`` holds for each parameter its prior in each class. ``slow`` holds the guessed and the usual slow variance.
+    ``priors`` holds for each parameter its prior in each odometry model. ``slow`` holds the guessed and the usual slow
+    variance.
     """
     of_link = 1e-12 if is_cluttered else 0.0  # Clutter needs the states of a link's slow error and offset.
     source = CoreSource(*shared, True, can_be_blocked, 1.0, 1.0, of_link, of_link, of_link, is_cluttered)
@@ -53,7 +54,7 @@ def model_of(
         source = source._replace(slow=slow[0], usual_slow=slow[1])
     parameters, limits = [CoreParameter(parent, -1, each) for each in priors], ((0, 0), (1.0, 0.15, 0.2))
     statistics = FilterStatistics(**statistics)
-    return _core.TrackerModel(statistics, parameters, [source] * sources, classes, (-40.0, 3.0), True, *limits)
+    return _core.TrackerModel(statistics, parameters, [source] * sources, odometry_models, (-40.0, 3.0), True, *limits)
 
 
 def start_tracker(component, covariance=None, model=None, role=NO_PARAMETERS):

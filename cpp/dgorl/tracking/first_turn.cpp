@@ -7,19 +7,20 @@ namespace {
 
 constexpr double kProbeVariance = 1e-10;
 
-// A class with another typical turn scale: its log odds so far, and the mean square of the probe under it.
+// An odometry model with another typical turn scale: its log odds so far, and the mean square of the probe
+// under it.
 struct OtherScale {
   double log_odds, mean_square;
 };
 
-bool has_shown_class_scale(const TrackedMember& member, const Hypothesis& h) {
+bool has_shown_model_scale(const TrackedMember& member, const Hypothesis& h) {
   return member.odometry_record.has_shown_turns && !h.choices.is_odd(member.robot);
 }
 
 // Returns the log odds that a member lacks its team's turn scale. The other scales have some `probability`
 // for a whole team. Either this member is an exception, or those that have shown the team's scale are.
 double prior_log_odds(const Mixture& mixture, const Hypothesis& h, double probability) {
-  const auto has_shown = [&](const TrackedMember& member) { return has_shown_class_scale(member, h); };
+  const auto has_shown = [&](const TrackedMember& member) { return has_shown_model_scale(member, h); };
   const double shown = std::count_if(mixture.members.begin(), mixture.members.end(), has_shown);
   const double cost = mixture.model->statistics.other_turn_scale_cost;
   return std::max(-cost, std::log(probability / (1.0 - probability)) - std::max(shown, 1.0) * cost);
@@ -39,7 +40,7 @@ std::vector<OtherScale> find_other_scales(const Mixture& mixture, const Hypothes
   double total = 0.0;
   for (std::size_t k = 0; k < scale.priors.size(); ++k) {
     const ParameterPrior& prior = scale.priors[k];
-    const double probability = mixture.model->class_probabilities[k];
+    const double probability = mixture.model->odometry_probabilities[k];
     const double error = prior.mean - h.prior_of(scale).mean;
     if (probability == 0.0 || error == 0.0) continue;
     const double before = prior.variance + square(prior.weight);
@@ -81,14 +82,14 @@ void recall_turn_scale(Mixture& mixture, int parameter, double variance) {
       member.odometry_record.has_shown_turns |= member.odometry[scale] == parameter;
 }
 
-double cost_of_shown_turns(const Mixture& mixture, int team_class) {
+double cost_of_shown_turns(const Mixture& mixture, int team_model) {
   const Hypothesis& best = mixture.best();
   double cost = 0.0;
   for (const TrackedMember& member : mixture.members) {
     const int parameter = member.odometry[OdometryCalibration::kDriving];
-    if (parameter == kNoParameter || !has_shown_class_scale(member, best)) continue;
+    if (parameter == kNoParameter || !has_shown_model_scale(member, best)) continue;
     const ParameterModel& scale = mixture.model->parameters[parameter];
-    if (scale.priors[team_class].mean != best.prior_of(scale).mean)
+    if (scale.priors[team_model].mean != best.prior_of(scale).mean)
       cost += mixture.model->statistics.other_turn_scale_cost;
   }
   return cost;

@@ -20,8 +20,9 @@ void conclude_probes(Mixture& mixture);
 // scale.
 void recall_turn_scale(Mixture& mixture, int parameter, double variance);
 
-// Returns what a change of the team's class costs because it contradicts turn scales that members have shown.
-double cost_of_shown_turns(const Mixture& mixture, int team_class);
+// Returns what a change of the team's odometry model costs because it contradicts turn scales that members
+// have shown.
+double cost_of_shown_turns(const Mixture& mixture, int team_model);
 
 // Returns what a member's other turn scales add to the second moment of the poses, as a factor on c c'. Here
 // c is the covariance of the poses with its probe.

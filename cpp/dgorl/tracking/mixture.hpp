@@ -44,7 +44,7 @@ struct OdometryRecord {
   bool is_slow = false;                  // whether its present speed may be creep
   double moved_at = INFINITY;            // when it last drove or turned [s]; infinity if that is unknown
   int unverified_keyframes = 0;          // at how many more keyframes its links must agree; see restarts.hpp
-  bool has_shown_turns = false;          // whether its turn scale has ruled out the other classes
+  bool has_shown_turns = false;          // whether its turn scale has ruled out the other odometry models
   MapMatching matching = {};
 };
 
@@ -83,8 +83,8 @@ struct TrackedMember {
   std::array<int, OdometryCalibration::kSize> odometry;  // its parameters, in the order of that struct
   std::vector<int> offsets;                              // its offset parameter for each source
   double stamp;                                          // the time [s] to which odometry has moved its pose
-  int robot = kNoRobot;                     // All segments of one robot share a class of odometry.
-  std::vector<OdometryClass> classes = {};  // A beacon has none.
+  int robot = kNoRobot;                                  // All segments of one robot share an odometry model.
+  std::vector<OdometryModel> odometry_models = {};       // A beacon has none.
   OdometryRecord odometry_record = {};
   std::array<FixSource, 2> fix_sources = {};  // without and with a heading
   PoseOrigin pose_origin = {};
@@ -146,18 +146,18 @@ constexpr int kMaxOddRobots = 64;  // Only this many robots have choices of thei
 
 // The discrete choices that last. Hypotheses that differ in them are never merged.
 struct Choices {
-  int team_class = 0;
-  std::bitset<kMaxOddRobots> odd = {};  // the robots that have the class kWideClass instead
+  int team_model = 0;
+  std::bitset<kMaxOddRobots> odd = {};  // the robots that have the odometry model kWideModel instead
   std::bitset<kMaxOddRobots> stalled = {}, lost = {},
                              lifted = {};    // the members whose wheels are in these states
   std::bitset<kMaxOddRobots> creeping = {};  // those whose odometry reports a tiny speed at rest
-  // The standard deviations in position and in heading are 2^level times those of the classes.
+  // The standard deviations in position and in heading are 2^level times those of the odometry models.
   std::array<int, 2> levels = {};
   bool has_long_shadows = false;  // selects the correlation distance of shadowing
   bool is_cluttered = false;      // see obstacles.hpp
 
   bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
-  int class_of(int robot) const { return is_odd(robot) ? kWideClass : team_class; }
+  int model_of(int robot) const { return is_odd(robot) ? kWideModel : team_model; }
   bool is_stalled(int member) const { return member < kMaxOddRobots && stalled[member]; }
   Wheels wheels_of(int member) const {
     if (member >= kMaxOddRobots) return Wheels::kRolling;
@@ -173,7 +173,7 @@ struct Choices {
     return stalled == other.stalled && lost == other.lost && lifted == other.lifted;
   }
   bool operator==(const Choices& other) const {
-    return team_class == other.team_class && odd == other.odd && has_wheels_of(other) &&
+    return team_model == other.team_model && odd == other.odd && has_wheels_of(other) &&
            creeping == other.creeping && levels == other.levels &&
            has_long_shadows == other.has_long_shadows && is_cluttered == other.is_cluttered;
   }
@@ -208,7 +208,7 @@ struct Hypothesis {
     return std::max(a, b) < formations.size() && formations[a] == formations[b];
   }
   const ParameterPrior& prior_of(const ParameterModel& parameter) const {
-    return parameter.priors[choices.class_of(parameter.robot)];
+    return parameter.priors[choices.model_of(parameter.robot)];
   }
   double widening_of(int parameter) const {
     return widenings.count(parameter) ? widenings.at(parameter) : 1.0;
@@ -218,10 +218,10 @@ struct Hypothesis {
     const auto [position, heading] = choices.levels;
     return {std::ldexp(1.0, position), std::ldexp(1.0, position), std::ldexp(1.0, heading)};
   }
-  // Returns the factors of the levels and of a member's class. A class says nothing about a gyro.
+  // Returns the factors of the levels and of a member's odometry model, which says nothing about a gyro.
   Vector3 noise_factors(const TrackedMember& member) const {
-    if (member.classes.empty()) return level_factors();
-    const Vector3& own = member.classes[choices.class_of(member.robot)].noise;
+    if (member.odometry_models.empty()) return level_factors();
+    const Vector3& own = member.odometry_models[choices.model_of(member.robot)].noise;
     return level_factors().cwiseProduct(
         Vector3(own.x(), own.y(), member.odometry_record.has_gyro ? 1.0 : own.z()));
   }

@@ -53,20 +53,20 @@ struct ParameterPrior {
 
 struct ParameterModel {
   int parent;                          // the part that the robots of a team have in common
-  int robot;                           // whose class of odometry selects the prior; by default the team's
-  std::vector<ParameterPrior> priors;  // for each class
+  int robot;                           // whose odometry model selects the prior; by default the team's
+  std::vector<ParameterPrior> priors;  // for each odometry model
 };
 
-// What a class of odometry implies for one member, apart from the priors of its parameters.
-struct OdometryClass {
+// What an odometry model implies for one member, apart from the priors of its parameters.
+struct OdometryModel {
   Vector3 noise;            // the factors on the configured standard deviations in x, y and heading
   double turning_noise;     // the noise in position that turns cause [m/sqrt(rad)]
   double slip;              // that which accelerations cause [m/sqrt(m) per m/s^2]
-  double command_log_odds;  // the evidence for this class if the odometry repeats its twists exactly
+  double command_log_odds;  // the evidence for this odometry model if the odometry repeats its twists exactly
 };
 
-// Every robot has its own list of classes. The second is always the one with the widest priors.
-constexpr int kWideClass = 1;
+// Every robot has its own list of odometry models. The second is always the one with the widest priors.
+constexpr int kWideModel = 1;
 
 // The model of one source of measurements. Variances are in the square of its factor's unit.
 struct SourceModel {
@@ -88,8 +88,8 @@ struct TrackerModel {
   FilterStatistics statistics;
   std::vector<ParameterModel> parameters;
   std::vector<SourceModel> sources;
-  std::vector<double> class_probabilities;  // that all robots have the class with this index
-  double rssi_at_1m, exponent;              // the configured path-loss model
+  std::vector<double> odometry_probabilities;  // that all robots have the odometry model with this index
+  double rssi_at_1m, exponent;                 // the configured path-loss model
   // Without learning, the parameters only widen the covariance, and only the white noise can rise.
   bool learns;
   int lowest_level, highest_level;  // see Choices::levels

@@ -231,7 +231,7 @@ std::pair<Eigen::VectorXd, Matrix> moments_of(const Mixture& mixture, const std:
   double total = 0.0;
   for (std::size_t k = 0; k < shares.size(); ++k) {
     const Hypothesis& h = mixture.hypotheses[k];
-    if (h.choices.team_class != mixture.best().choices.team_class) continue;
+    if (h.choices.team_model != mixture.best().choices.team_model) continue;
     total += shares[k];
     for (Eigen::Index i = 0; i < size; ++i) mean[i] += shares[k] * h.gaussian[states[i]];
   }

@@ -135,8 +135,8 @@ Matrix3 step_noise(const Mixture& mixture, const Hypothesis& h, int number, cons
   Matrix3 noise = step.sum.measured.cwiseProduct(factors * factors.transpose());
   if (step.recent.sideways > kSideways * step.recent.motion.head<2>().norm())
     noise(1, 1) = std::max(noise(0, 0), noise(1, 1));
-  if (!member.classes.empty()) {
-    const OdometryClass& own = member.classes[h.choices.class_of(member.robot)];
+  if (!member.odometry_models.empty()) {
+    const OdometryModel& own = member.odometry_models[h.choices.model_of(member.robot)];
     const Vector2 slip = square(own.slip) * motion.head<2>().norm() * step.acceleration.cwiseAbs2();
     noise.diagonal().head<2>().array() += slip.array() + square(own.turning_noise) * std::abs(motion.z());
   }

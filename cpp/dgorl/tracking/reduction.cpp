@@ -89,16 +89,16 @@ std::vector<Neighbor> merge(Mixture& mixture) {
 }
 
 // Keeps the hypotheses that are likely or different. Another one is merged into its neighbor if they form one
-// mode. Otherwise a class of odometry would lose weight and variance each time that its hypotheses are split.
+// mode. Otherwise an odometry model would lose weight and variance each time that its hypotheses are split.
 void truncate(Mixture& mixture, const std::vector<Neighbor>& neighbors) {
   std::vector<Hypothesis>& all = mixture.hypotheses;
   const std::size_t budget = mixture.budget();
   if (all.size() <= budget) return;
   std::vector<std::pair<double, std::size_t>> ranks;
   for (std::size_t k = 0; k < all.size(); ++k) {
-    // There is a trial of the class for each robot, and these would crowd out all else if their choices
-    // counted as variety. But an odometry fault is unlikely, so a full mixture would drop it before any
-    // measurement.
+    // There is a trial of the odometry model for each robot, and these would crowd out all else if their
+    // choices counted as variety. But an odometry fault is unlikely, so a full mixture would drop it before
+    // any measurement.
     const bool is_of_robot = all[k].choices.odd.any() && all[k].choices.has_wheels_of(all.front().choices);
     const bool is_trial = is_of_robot && k > 0 && neighbors[k].distance == kDistinct;
     const double distance = is_trial ? mixture.pose_distance(all.front(), all[k]) : neighbors[k].distance;

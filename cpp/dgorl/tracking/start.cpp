@@ -36,7 +36,7 @@ Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& c
   std::vector<int> all;
   for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
   add_pose_covariance(h, all, covariance);
-  split_into_classes(mixture);
+  split_by_odometry_model(mixture);
   return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
 }
 

@@ -192,7 +192,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
     if (speed > kParkedSpeed) speeds[k] = speed;
     is_turning |= !mixture.members[k].odometry_record.has_gyro && std::abs(sum.motion.z()) > kTurning;
     if (sum.moving == 0.0) continue;
-    if (!questions_wheels) try_other_class(mixture, k);
+    if (!questions_wheels) try_other_odometry_model(mixture, k);
     // A member whose links already fit badly has no time to lose.
     if (evidence.is_ranged[k] && is_endangered[k] &&
         (questions_wheels || !has_room_for_odometry_faults(mixture)))
@@ -202,7 +202,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   if (is_driving && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
   if (is_driving && phase == 1 && evidence.has_shadowing && mixture.model->learns)
     try_other_shadowing(mixture);
-  if (is_turning) try_other_team_classes(mixture);
+  if (is_turning) try_other_team_models(mixture);
   for (std::size_t k = 0; k < component.sources.size(); ++k) {
     if (component.sources[k].type != FactorType::kRange) continue;
     widen_offsets(mixture, k);

@@ -54,7 +54,7 @@ struct Continuation {
   int anchor;                          // the continued pose relative to which the new ones are placed
 };
 
-// Returns a track that starts at `stamp` [s] with one hypothesis for each class of odometry. `poses` holds
+// Returns a track that starts at `stamp` [s] with one hypothesis for each odometry model. `poses` holds
 // the members' poses, and then one with the axes of the world if that is known. `covariance` refers to their
 // right perturbations.
 Track start_track(Mixture empty, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp);

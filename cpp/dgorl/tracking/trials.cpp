@@ -19,13 +19,14 @@ constexpr double kLeastShown = 0.1;
 double command_evidence(const Mixture& mixture, const Choices& choices) {
   double sum = 0.0;
   for (const TrackedMember& member : mixture.members)
-    if (member.odometry_record.is_commanded && !member.classes.empty())
-      sum += member.classes[choices.class_of(member.robot)].command_log_odds;
+    if (member.odometry_record.is_commanded && !member.odometry_models.empty())
+      sum += member.odometry_models[choices.model_of(member.robot)].command_log_odds;
   return sum;
 }
 
-// Lets the parameters of a trial jump from the best hypothesis's classes to its own, by the difference of
-// their priors. Exchanging the priors for the past too would amplify the errors of all linearizations so far.
+// Lets the parameters of a trial jump from the best hypothesis's odometry models to its own, by the
+// difference of their priors. Exchanging the priors for the past too would amplify the errors of all
+// linearizations so far.
 void change_priors(const Mixture& mixture, Hypothesis& trial) {
   const std::vector<ParameterModel>& parameters = mixture.model->parameters;
   std::map<int, std::vector<double>> shared;  // by parent, the standard deviation that it adds to each state
@@ -106,7 +107,7 @@ void mark_offsets_widened(Mixture& mixture) {
 }
 
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
-  // Commands stay commands, so a trial that leaves their class must also overcome that evidence.
+  // Commands stay commands, so a trial that leaves their odometry model must also overcome that evidence.
   cost +=
       std::max(command_evidence(mixture, mixture.best().choices) - command_evidence(mixture, choices), 0.0);
   const double weight = mixture.best().weight - cost;
@@ -122,14 +123,14 @@ Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
   return &trial;
 }
 
-void split_into_classes(Mixture& mixture) {
+void split_by_odometry_model(Mixture& mixture) {
   const Hypothesis first = mixture.best();
-  const std::vector<double>& probabilities = mixture.model->class_probabilities;
+  const std::vector<double>& probabilities = mixture.model->odometry_probabilities;
   mixture.hypotheses.clear();
   for (std::size_t k = 0; k < probabilities.size(); ++k) {
     if (probabilities[k] <= 0.0) continue;
     Hypothesis& h = mixture.hypotheses.emplace_back(first);
-    h.choices.team_class = static_cast<int>(k);
+    h.choices.team_model = static_cast<int>(k);
     h.weight += std::log(probabilities[k]);
   }
   mixture.reduce();
@@ -140,12 +141,12 @@ void weigh_repeats(Mixture& mixture, int number, const OdometryStep& step) {
   OdometryRecord& record = mixture.members[number].odometry_record;
   record.moving += step.sum.moving;
   record.repeating += step.sum.repeating;
-  if (record.is_commanded || member.classes.empty() ||
+  if (record.is_commanded || member.odometry_models.empty() ||
       record.repeating < std::max(kRepeatedShare * record.moving, kRepeatedTime))
     return;
   record.is_commanded = true;
   for (Hypothesis& h : mixture.hypotheses)
-    h.weight += member.classes[h.choices.class_of(member.robot)].command_log_odds;
+    h.weight += member.odometry_models[h.choices.model_of(member.robot)].command_log_odds;
   mixture.reduce();
 }
 
@@ -161,12 +162,12 @@ void try_other_levels(Mixture& mixture, int kind) {
   }
 }
 
-void try_other_class(Mixture& mixture, int number) {
+void try_other_odometry_model(Mixture& mixture, int number) {
   const TrackedMember& member = mixture.members[number];
   const TrackerModel& model = *mixture.model;
   Choices choices = mixture.best().choices;
-  if (member.classes.size() <= kWideClass || model.class_probabilities[kWideClass] == 0.0 ||
-      choices.team_class == kWideClass || member.robot >= kMaxOddRobots)
+  if (member.odometry_models.size() <= kWideModel || model.odometry_probabilities[kWideModel] == 0.0 ||
+      choices.team_model == kWideModel || member.robot >= kMaxOddRobots)
     return;
   const bool returns = choices.is_odd(member.robot);
   choices.odd.flip(member.robot);
@@ -175,13 +176,13 @@ void try_other_class(Mixture& mixture, int number) {
   if (trial != nullptr && !returns) change_priors(mixture, *trial);
 }
 
-void try_other_team_classes(Mixture& mixture) {
+void try_other_team_models(Mixture& mixture) {
   const TrackerModel& model = *mixture.model;
   Choices choices = mixture.best().choices;
-  const int present = choices.team_class;
-  for (int k = 1; k < static_cast<int>(model.class_probabilities.size()); ++k) {
-    if (k == present || model.class_probabilities[k] == 0.0) continue;
-    choices.team_class = k;
+  const int present = choices.team_model;
+  for (int k = 1; k < static_cast<int>(model.odometry_probabilities.size()); ++k) {
+    if (k == present || model.odometry_probabilities[k] == 0.0) continue;
+    choices.team_model = k;
     const double cost = model.statistics.team_change_cost + cost_of_shown_turns(mixture, k);
     if (Hypothesis* trial = begin_trial(mixture, choices, cost)) change_priors(mixture, *trial);
   }

@@ -1,4 +1,4 @@
-// The branches that change a hypothesis's Choices: the class of each robot's odometry, the team's levels of
+// The branches that change a hypothesis's Choices: each robot's odometry model, the team's levels of
 // noise, and the length of shadows. With those of wheels.hpp, they make the tracker a jump Markov system, as
 // in Blom and Bar-Shalom (IEEE TAC 1988).
 #pragma once
@@ -12,22 +12,22 @@ namespace dgorl {
 // them.
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost);
 
-// Replaces the only hypothesis of a new mixture by one for each class that the team may have.
-void split_into_classes(Mixture& mixture);
+// Replaces the only hypothesis of a new mixture by one for each odometry model that the team may have.
+void split_by_odometry_model(Mixture& mixture);
 
 // Adds a member's step to its record of exact repeats, which only velocity commands have. Once they are
-// evident, the classes that allow for commands gain weight.
+// evident, the odometry models that allow for commands gain weight.
 void weigh_repeats(Mixture& mixture, int member, const OdometryStep& step);
 
 // Adds copies of the best hypothesis with more and with less noise. `kind` indexes Choices::levels.
 void try_other_levels(Mixture& mixture, int kind);
 
-// Adds a copy of the best hypothesis in which a member leaves the team's class, or returns to it.
-void try_other_class(Mixture& mixture, int member);
+// Adds a copy of the best hypothesis in which a member leaves the team's odometry model, or returns to it.
+void try_other_odometry_model(Mixture& mixture, int member);
 
-// Adds a copy of the best hypothesis for each other class that the team may have. A class may have lost on a
-// straight path for its noise, and yet have the right turn scale.
-void try_other_team_classes(Mixture& mixture);
+// Adds a copy of the best hypothesis for each other odometry model that the team may have. A model may have
+// lost on a straight path for its noise, and yet have the right turn scale.
+void try_other_team_models(Mixture& mixture);
 
 // Adds a copy of the best hypothesis with the other correlation distance of shadowing.
 void try_other_shadowing(Mixture& mixture);

@@ -13,7 +13,7 @@ from dgorl.calibration.statistics import Z_95, Value, interval
 from dgorl.configuration import Configuration, OdometryType
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import Parameter, prior_covariance
-from dgorl.estimator.sensors.odometry import ODOMETRY_MODELS, declared_type
+from dgorl.estimator.sensors.odometry import TYPICAL_MOTION, declared_type
 from dgorl.evaluation.calibrated_settings import RANGE_OFFSET, SETTINGS, Setting
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement
@@ -57,7 +57,7 @@ def _odometry_type(log: Log, calibration: TeamCalibration, robot: str, angular_s
     kind = calibration.odometry.get(robot)
     if angular_scale is None:  # A gyro hides the turns of the wheels.
         return None
-    skids = angular_scale.value**2 < ODOMETRY_MODELS["skid_steer"]["angular_scale"]  # nearer to that than to 1
+    skids = angular_scale.value**2 < TYPICAL_MOTION["skid_steer"]["angular_scale"]  # nearer to that than to 1
     # Commanded velocities have the generic noise. Odometry that is quieter, or that skids, comes from wheels.
     if kind == "generic" and (skids or any(p.value < 1.0 for p in calibration.noise if p.robots == (robot,))):
         kind = "differential"

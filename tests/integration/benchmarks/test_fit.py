@@ -58,7 +58,11 @@ def test_the_program_reports_the_values_and_each_platform(folders, capsys):
 
 @pytest.mark.parametrize(
     ("count", "options", "message"),
-    [(2, ("--values", "classes"), "no positive number"), (2, ("--runs", "3"), "at least"), (1, (), "two or more")],
+    [
+        (2, ("--values", "odometry_models"), "no positive number"),
+        (2, ("--runs", "3"), "at least"),
+        (1, (), "two or more"),
+    ],
 )
 def test_the_program_refuses_what_it_cannot_fit(folders, capsys, count, options, message):
     with pytest.raises(SystemExit):

@@ -1,4 +1,4 @@
-"""Until ranges have shown a robot's turn scale, its heading covers every class that its odometry type allows."""
+"""Until ranges have shown a robot's turn scale, its heading covers every model that its odometry type allows."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from dgorl import Configuration, Localizer, Odometry, Range, se2
 from dgorl.measurements import Start, start_priors
 
 PARKED = {f"p{k}": (x, y, 0.0) for k, (x, y) in enumerate(product((-9.0, -3.0, 3.0, 9.0), (-8.0, 6.0, 12.0)))}
-"""So many robots leave the mixture no room for the classes of each."""
+"""So many robots leave the mixture no room for the odometry models of each."""
 STEP_S = 0.5
 STRAIGHT, TURN = [(0.5, 0.0)] * 12, [(0.0, pi / 4)] * 4
 FIRST_TURN_S, SECOND_TURN_S = 8.0, 16.0

@@ -49,7 +49,7 @@ def test_a_supplied_prior_is_that_standard_deviation_everywhere(name, provenance
 
 @pytest.mark.parametrize("name", sorted(PARAMETERS.keys() - {"range_scale"}))
 def test_a_graph_has_the_priors_of_the_tracker(name):
-    """Commands have only one class. The tracker keeps a pair's own offset with its link, so two pairs are compared."""
+    """Commands have one model. The tracker keeps a pair's own offset with its link, so two pairs are compared."""
     configuration = Configuration(odometry="commanded", site_map=map_of())
     tracked = tracker_priors(configuration)
     own = [each for each in tracked.parameters if each.name == name]
@@ -60,9 +60,9 @@ def test_a_graph_has_the_priors_of_the_tracker(name):
 @pytest.mark.parametrize("name", SIGMAS)
 def test_the_reference_gives_the_default_of_each_prior(name):
     text, sensors = field_docstrings(Priors)[name], STATISTICS.sensors
-    if hasattr(STATISTICS.classes.poor, name):
-        sigmas = [getattr(each, name) for each in vars(STATISTICS.classes).values()]
-        assert f"it is {min(sigmas)} to {max(sigmas)}, depending on the class" in text
+    if hasattr(STATISTICS.odometry_models.poor, name):
+        sigmas = [getattr(each, name) for each in vars(STATISTICS.odometry_models).values()]
+        assert f"it is {min(sigmas)} to {max(sigmas)}, depending on the odometry model" in text
     elif name == "range_scale":
         assert f"it is {sensors.range_scale}, or {sensors.surveyed_range_scale} with" in text
     else:

@@ -118,21 +118,21 @@ def test_the_branches_of_a_range_have_a_total_probability_of_one():
 
 def test_hypotheses_of_one_mode_are_not_tempered():
     component = side_by_side()
-    shares, _ = start_tracker(component, model=model_of(classes=(0.99, 0.01))).start().odometry_noise()
+    shares, _ = start_tracker(component, model=model_of(odometry_models=(0.99, 0.01))).start().odometry_noise()
     assert shares == pytest.approx([0.99, 0.01])
 
 
 def test_distinct_modes_are_tempered_once():
-    """The second class has another range offset, so the range puts its peer 1 m further away."""
+    """The second odometry model has another range offset, so the range puts its peer 1 m further away."""
     offsets, component = [Prior(1e-6), Prior(1e-6, mean=-1.0)], standing_pair(3.5, 0.01)
-    model = model_of([offsets], (0, -1, -1), classes=(0.99, 0.01), tempering=0.5)
+    model = model_of([offsets], (0, -1, -1), odometry_models=(0.99, 0.01), tempering=0.5)
     run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, 1e3, 0.0]), model).run(component, 0.5)
     shares = [share for share, _ in run.publish(component)[1]]
     assert shares[0] / shares[1] == pytest.approx(99**0.5, rel=0.01)
 
 
 def test_the_world_joins_every_hypothesis_and_leaves_the_relative_poses_alone():
-    component, model = side_by_side(), model_of(classes=(0.7, 0.3))
+    component, model = side_by_side(), model_of(odometry_models=(0.7, 0.3))
     run = start_tracker(component, model=model).run(component, 2.0).restart([True, True], []).start()
     poses, covariance = run.graph_state(component)
     T_world_track, anchored = np.array([40.0, -7.0, 1.0]), side_by_side(has_world=True, count=5)
@@ -205,7 +205,7 @@ def join_pair(continued, anchor):
         lambda: start_tracker(_core.Component(True, np.ones(15), (0.0, 1.0))),
         lambda: start_tracker(side_by_side()).start().restart([True], []),
         lambda: model_of([[Prior(1.0)]], parent=0),
-        lambda: model_of([[Prior(1.0)]], classes=(0.5, 0.5)),
+        lambda: model_of([[Prior(1.0)]], odometry_models=(0.5, 0.5)),
         lambda: join_pair([0, 2], 0),
         lambda: join_pair([0, -1], 1),
         lambda: join_pair([0], 0),

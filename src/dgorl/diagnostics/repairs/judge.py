@@ -45,14 +45,18 @@ Paths = Mapping[SegmentKey, PoseSequence]
 _RANGE = BY_NAME["range"]
 _MOST_SEGMENTS = 2
 """Only the longest trajectory segments of a robot are used, because each one has unknown poses."""
-_POOR = STATISTICS.classes.poor
-_WORN_TURN_SCALE = (STATISTICS.classes.slipping.turn_scale + _POOR.turn_scale) / 2
-_WORN = replace(STATISTICS.classes.encoders, speed_scale=_POOR.speed_scale, turn_scale=_WORN_TURN_SCALE, lag=_POOR.lag)
+_POOR = STATISTICS.odometry_models.poor
+_WORN_TURN_SCALE = (STATISTICS.odometry_models.slipping.turn_scale + _POOR.turn_scale) / 2
+_WORN = replace(
+    STATISTICS.odometry_models.encoders, speed_scale=_POOR.speed_scale, turn_scale=_WORN_TURN_SCALE, lag=_POOR.lag
+)
 _STATISTICS = replace(
     STATISTICS,
-    classes=replace(STATISTICS.classes, encoders=_WORN, inertial=replace(STATISTICS.classes.drifting, lag=_POOR.lag)),
-    class_odds={
-        **{kind: {next(iter(odds)): 1.0} for kind, odds in STATISTICS.class_odds.items()},
+    odometry_models=replace(
+        STATISTICS.odometry_models, encoders=_WORN, inertial=replace(STATISTICS.odometry_models.drifting, lag=_POOR.lag)
+    ),
+    model_odds={
+        **{kind: {next(iter(odds)): 1.0} for kind, odds in STATISTICS.model_odds.items()},
         None: {"poor": 1.0, "encoders": 0.03, "skidding": 0.1},
         "skid_steer": {"skidding": 1.0, "slipping": 0.25},  # A driver may correct the turns already.
     },
@@ -256,7 +260,7 @@ def _track(data: _Data, paths: Paths) -> Fit:
     end, view = data.excerpt.end, data.view
     first = Component({key: PoseSequence(path.first, path.poses[:1]) for key, path in paths.items()})
     configuration, keys, loaded = view.given, first.segments, load_into_core(view, first)
-    # The levels grade the fit, so they must refer to the configured noise and not to that of a class.
+    # The levels grade the fit, so they must refer to the configured noise and not to that of an odometry model.
     circumstances = judge_sensors(view, end)._replace(with_covariance=frozenset(key.robot for key in keys))
     if all(each.core.uses_gyro(end) for each in view.segments if not each.key.beacon):
         circumstances = circumstances._replace(shows_turns=False)  # Skidding would differ only in its wide priors.

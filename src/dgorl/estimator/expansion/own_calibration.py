@@ -18,7 +18,7 @@ from dgorl.estimator.optimization.calibration.priors import expected_covariance,
 from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
-from dgorl.estimator.sensors.priors import presumed_class, spread_of
+from dgorl.estimator.sensors.priors import presumed_model, spread_of
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
@@ -96,7 +96,7 @@ def _narrow_by_learned(prior: Calibration, view: MeasurementView, now: float) ->
     values = prior.values.copy()
     covariance = prior.covariance.copy()
     for robot, learned in view.sensors.learned.items():
-        odometry = presumed_class(STATISTICS, view.given, robot)
+        odometry = presumed_model(STATISTICS, view.given, robot)
         drifted = max(now - learned.stamp, 0.0) / STATISTICS.drift_time_s
         for parameter, (mean, tracked) in learned.of_robot(robot).items():
             if parameter not in prior.parameters:

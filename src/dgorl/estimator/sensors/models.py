@@ -24,7 +24,7 @@ from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.odometry_faults import OdometryFaults
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
-from dgorl.estimator.sensors.priors import Spread, presumed_class, spread_of
+from dgorl.estimator.sensors.priors import Spread, presumed_model, spread_of
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
@@ -147,10 +147,10 @@ def prior_covariance(parameters: Sequence[Parameter], configuration: Configurati
 
 
 def _graph_spread(parameter: Parameter, configuration: Configuration) -> Spread:
-    """A graph cannot choose between classes, so its scales have the widest one, and its drifts the presumed one."""
-    (name, robots), odometry = parameter, STATISTICS.classes.poor
+    """A graph cannot choose between models, so its scales have the widest one, and its drifts the presumed one."""
+    (name, robots), odometry = parameter, STATISTICS.odometry_models.poor
     if robots and not name.endswith("_scale"):
-        odometry = presumed_class(STATISTICS, configuration, robots[0])
+        odometry = presumed_model(STATISTICS, configuration, robots[0])
     spread = spread_of(name, odometry, STATISTICS, configuration)
     return spread.split(STATISTICS.shared_turn_share) if group_of(name) == "turn_scale" else spread
 

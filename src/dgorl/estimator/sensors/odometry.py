@@ -52,10 +52,10 @@ def _noise(*, heading: tuple[float, float, float], forward: float, lateral: floa
 
 _TWO_WHEELS = _noise(heading=(0.001, 0.03, 0.012), forward=0.02, lateral=0.01)
 
-ODOMETRY_MODELS: Mapping[DeclaredType | None, Mapping[str, float]] = {
+TYPICAL_MOTION: Mapping[DeclaredType | None, Mapping[str, float]] = {
     "differential": _TWO_WHEELS,
     "skid_steer": _noise(heading=(0.001, 0.1, 0.02), forward=0.035, lateral=0.025)
-    | {"angular_scale": STATISTICS.classes.skidding.typical_turn_scale},
+    | {"angular_scale": STATISTICS.odometry_models.skidding.typical_turn_scale},
     "omnidirectional": _noise(heading=(0.001, 0.04, 0.016), forward=0.035, lateral=0.05),
     "gyro_aided": _noise(heading=(0.0005, 0.005, 0.0), forward=0.03, lateral=0.025),
     "visual_inertial": _noise(heading=(0.0005, 0.006, 0.003), forward=0.018, lateral=0.018),
@@ -86,7 +86,7 @@ def largest_turn_rate(configuration: Configuration, robot: str, speed: float) ->
 def motion_settings(configuration: Configuration, robot: str) -> Motion:
     """Return a robot's motion settings. A setting that the user supplied overrides that of the odometry type."""
     supplied = supplied_names(configuration)
-    typical = ODOMETRY_MODELS.get(declared_type(configuration, robot), {})
+    typical = TYPICAL_MOTION.get(declared_type(configuration, robot), {})
     chosen: dict[str, Any] = {name: value for name, value in typical.items() if f"motion.{name}" not in supplied}
     chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name.endswith("_scale")}
     return replace(configuration.motion, **chosen)
@@ -97,4 +97,4 @@ def presumed_turn_scale(configuration: Configuration, robot: str) -> float:
     is_supplied = "motion.angular_scale" in supplied_names(configuration)
     if is_supplied or "angular_scale" in configuration.devices.get(robot, {}):
         return 1.0
-    return ODOMETRY_MODELS.get(declared_type(configuration, robot), {}).get("angular_scale", 1.0)
+    return TYPICAL_MOTION.get(declared_type(configuration, robot), {}).get("angular_scale", 1.0)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from dgorl.configuration import Configuration, Priors, supplied_names
 from dgorl.estimator.sensors.odometry import declared_type
-from dgorl.estimator.sensors.statistics import OdometryClass, TrackerStatistics
+from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics
 
 _SCALED_BY = {
     "turn_asymmetry": "turn_scale",
@@ -40,16 +40,16 @@ def supplied_sigma(name: str, configuration: Configuration) -> float | None:
     return getattr(configuration.priors, setting) if f"priors.{setting}" in supplied_names(configuration) else None
 
 
-def presumed_class(statistics: TrackerStatistics, configuration: Configuration, robot: str) -> OdometryClass:
-    """Return the usual class of a robot's declared odometry type. Without a type, it may be the poor one."""
+def presumed_model(statistics: TrackerStatistics, configuration: Configuration, robot: str) -> OdometryModel:
+    """Return the usual model of a robot's declared odometry type. Without a type, it may be the poor one."""
     kind = declared_type(configuration, robot)
-    name = next(iter(statistics.class_odds[kind])) if kind and kind in statistics.class_odds else "poor"
-    found: OdometryClass = getattr(statistics.classes, name)
+    name = next(iter(statistics.model_odds[kind])) if kind and kind in statistics.model_odds else "poor"
+    found: OdometryModel = getattr(statistics.odometry_models, name)
     return found
 
 
-def spread_of(name: str, odometry: OdometryClass, statistics: TrackerStatistics, settings: Configuration) -> Spread:
-    """Return the prior of a kind of parameter for a robot with this class of odometry."""
+def spread_of(name: str, odometry: OdometryModel, statistics: TrackerStatistics, settings: Configuration) -> Spread:
+    """Return the prior of a kind of parameter for a robot with this odometry model."""
     spread, factor = default_spread(name, odometry, statistics), 1.0
     if (sigma := supplied_sigma(name, settings)) is not None:
         factor = sigma / (spread.shared if name == "range_bias" else hypot(*spread))
@@ -58,7 +58,7 @@ def spread_of(name: str, odometry: OdometryClass, statistics: TrackerStatistics,
     return Spread(*(factor * part for part in spread))
 
 
-def default_spread(name: str, odometry: OdometryClass, statistics: TrackerStatistics) -> Spread:
+def default_spread(name: str, odometry: OdometryModel, statistics: TrackerStatistics) -> Spread:
     """Return that prior without regard to the settings."""
     sensors, alike, mounted = statistics.sensors, statistics.shared_share, statistics.shared_mounting_share
     if (sigma := getattr(odometry, name.removeprefix("spot_"), None)) is not None:

@@ -18,8 +18,8 @@ from dgorl.configuration import DeclaredType
 
 
 @dataclass(frozen=True, kw_only=True)
-class OdometryClass:
-    """The errors of one class of odometry. The first seven fields are priors of the parameters of these names."""
+class OdometryModel:
+    """The errors of one odometry model. The first seven fields are priors of the parameters of these names."""
 
     speed_scale: float
     turn_scale: float
@@ -31,7 +31,7 @@ class OdometryClass:
     lag: float
     """In seconds."""
     creep: float
-    """The share of a very slow turn that is drift. No range shows it, so only a declared type selects its class."""
+    """The share of a very slow turn that is drift. No range shows it, so only a declared type selects its model."""
     forward_noise: float
     """In m/√m."""
     lateral_noise: float
@@ -43,14 +43,14 @@ class OdometryClass:
     typical_turn_scale: float = 1.0  # chosen
     """The median of the true turn divided by the reported one."""
     command_log_odds: float = 0.0  # chosen
-    """The evidence for this class if the twists of a team repeat exactly, as only commands do."""
+    """The evidence for this odometry model if the twists of a team repeat exactly, as only commands do."""
 
 
 @dataclass(frozen=True)
-class OdometryClasses:
-    """The classes of odometry. Their scales and drifts are those of twelve real platforms, somewhat widened."""
+class OdometryModels:
+    """The odometry models. Their scales and drifts are those of twelve real platforms, somewhat widened."""
 
-    inertial: OdometryClass = OdometryClass(
+    inertial: OdometryModel = OdometryModel(
         speed_scale=0.025,  # measured
         turn_scale=0.006,  # measured
         turn_asymmetry=0.001,  # measured
@@ -64,7 +64,7 @@ class OdometryClasses:
         turning_noise=0.012,  # chosen
     )
     """A gyro or a camera measures the turn."""
-    drifting: OdometryClass = OdometryClass(
+    drifting: OdometryModel = OdometryModel(
         speed_scale=0.1,  # measured
         turn_scale=0.015,  # measured
         turn_asymmetry=0.002,  # measured
@@ -78,7 +78,7 @@ class OdometryClasses:
         turning_noise=0.035,  # chosen
     )
     """The same with a gyro that has a bias, or a camera that misjudges distances."""
-    encoders: OdometryClass = OdometryClass(
+    encoders: OdometryModel = OdometryModel(
         speed_scale=0.03,  # measured
         turn_scale=0.03,  # measured
         turn_asymmetry=0.006,  # measured
@@ -92,7 +92,7 @@ class OdometryClasses:
         turning_noise=0.012,  # chosen
     )
     """Wheels that grip."""
-    slipping: OdometryClass = OdometryClass(
+    slipping: OdometryModel = OdometryModel(
         speed_scale=0.045,  # measured
         turn_scale=0.06,  # measured
         turn_asymmetry=0.015,  # measured
@@ -106,7 +106,7 @@ class OdometryClasses:
         turning_noise=0.025,  # chosen
     )
     """Omni wheels, a car's steering, or skid steering whose driver corrects the turns."""
-    skidding: OdometryClass = OdometryClass(
+    skidding: OdometryModel = OdometryModel(
         speed_scale=0.045,  # measured
         turn_scale=0.12,  # measured
         turn_asymmetry=0.015,  # measured
@@ -121,7 +121,7 @@ class OdometryClasses:
         typical_turn_scale=0.6,  # measured
     )
     """Skid steering without that correction, which turns 0.45 to 0.70 of what its wheels report."""
-    poor: OdometryClass = OdometryClass(
+    poor: OdometryModel = OdometryModel(
         speed_scale=0.065,  # measured
         turn_scale=0.16,  # measured
         turn_asymmetry=0.02,  # measured
@@ -138,7 +138,7 @@ class OdometryClasses:
     """Velocity commands, and anything else that is far off."""
 
 
-def _odds_of_classes() -> dict[DeclaredType | None, dict[str, float]]:
+def _odds_of_models() -> dict[DeclaredType | None, dict[str, float]]:
     inertial = {"inertial": 1.0, "drifting": 0.2}  # chosen
     return {
         None: {"encoders": 1.0, "poor": 0.2, "slipping": 0.6},  # chosen
@@ -246,11 +246,11 @@ class FilterStatistics:
     supplied_noise_cost: float = 4.5  # chosen
     """The cost of a change to more noise if the user has supplied it."""
     odd_robot_cost: float = 5.8  # fitted
-    """The cost of one robot's leaving the class of its team."""
+    """The cost of one robot's leaving the odometry model of its team."""
     other_turn_scale_cost: float = 3.1  # chosen
     """That of one robot's skidding although its team does not, or the reverse. It is as likely as a skidding team."""
     team_change_cost: float = 7.0  # chosen
-    """That of the whole team's change to another class."""
+    """That of the whole team's change to another odometry model."""
     failure_cost: float = 8.0  # chosen
     recovery_cost: float = 1.0  # chosen
     """The cost of the start and the end of a short failure of one robot's odometry."""
@@ -395,11 +395,11 @@ class ObstacleStatistics:
 class TrackerStatistics:
     """Everything that the tracker assumes about robots and sensors that it has not seen yet."""
 
-    classes: OdometryClasses = OdometryClasses()
-    class_odds: Mapping[DeclaredType | None, Mapping[str, float]] = field(default_factory=_odds_of_classes)
-    """For each odometry type, the odds of its classes: the usual one, the one with the widest priors, and others."""
+    odometry_models: OdometryModels = OdometryModels()
+    model_odds: Mapping[DeclaredType | None, Mapping[str, float]] = field(default_factory=_odds_of_models)
+    """For each odometry type, the odds of its models: the usual one, the one with the widest priors, and others."""
     skid_odds: Mapping[DeclaredType | None, Mapping[str, float]] = field(default_factory=_odds_of_skidding)
-    """The odds of the noise of these classes with the turn scale of skidding, which straight driving does not show."""
+    """The odds of the noise of these models with the turn scale of skidding, which straight driving does not show."""
     sensors: SensorPriors = SensorPriors()
     filter: FilterStatistics = FilterStatistics()
     obstacles: ObstacleStatistics = ObstacleStatistics()
@@ -408,7 +408,7 @@ class TrackerStatistics:
     shared_mounting_share: float = 0.96  # chosen
     """The share of a prior variance that the robots of a team have in common, and the same for lags and lever arms."""
     shared_turn_share: float = 0.9  # chosen
-    """That of the turn scale in a factor graph, which has no classes that let the whole team skid."""
+    """That of the turn scale in a factor graph, which has no odometry models that let the whole team skid."""
     drift_time_s: float = 1000.0  # chosen
     """A parameter drifts by the standard deviation of a robot's own part in this time."""
     gyro_bias_walk: float = 6e-5  # chosen
@@ -424,7 +424,7 @@ class TrackerStatistics:
     optimism_factor: float = 2.0  # chosen
     """The factor on a covariance that has lost a correlation, such as that of a pose with the calibration."""
     odometry_levels: tuple[int, int] = (-2, 3)  # chosen
-    """The odometry noise lies between these powers of two times that of its class."""
+    """The odometry noise lies between these powers of two times that of its model."""
 
     slow_range_error_m: float = 0.07  # fitted
     slow_bearing_error_rad: float = 0.02  # chosen
@@ -436,13 +436,14 @@ class TrackerStatistics:
     least_slow_share: float = 0.3  # chosen
     """The same for the slow error of ranges and bearings, which the poses can hide."""
 
-    def classes_of(self, kind: DeclaredType | None) -> list[tuple[OdometryClass, float]]:
-        """Return the classes that an odometry type allows, with their odds."""
-        classes = self.classes
-        kind = kind if kind in self.class_odds else None
-        turns = {name: getattr(classes.skidding, name) for name in ("typical_turn_scale", "turn_scale")}
-        return [(getattr(classes, name), odds) for name, odds in self.class_odds[kind].items()] + [
-            (replace(getattr(classes, name), **turns), odds) for name, odds in self.skid_odds.get(kind, {}).items()
+    def odometry_models_of(self, kind: DeclaredType | None) -> list[tuple[OdometryModel, float]]:
+        """Return the odometry models that an odometry type allows, with their odds."""
+        odometry_models = self.odometry_models
+        kind = kind if kind in self.model_odds else None
+        turns = {name: getattr(odometry_models.skidding, name) for name in ("typical_turn_scale", "turn_scale")}
+        return [(getattr(odometry_models, name), odds) for name, odds in self.model_odds[kind].items()] + [
+            (replace(getattr(odometry_models, name), **turns), odds)
+            for name, odds in self.skid_odds.get(kind, {}).items()
         ]
 
 

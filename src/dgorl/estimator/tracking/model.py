@@ -32,7 +32,7 @@ from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.priors import Circumstances, ClassNoise, ClassPriors, Prior, TeamPriors
+from dgorl.estimator.tracking.priors import Circumstances, ModelNoise, ModelPriors, Prior, TeamPriors
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
@@ -42,7 +42,7 @@ _PAIR_OFFSETS = frozenset(name for name, of_pair in OFFSETS.values() if of_pair)
 
 
 class CoreParameter(NamedTuple):
-    """The numbers of a parameter's parent and of its robot, or −1, and its prior in each class of odometry."""
+    """The numbers of a parameter's parent and of its robot, or −1, and its prior in each odometry model."""
 
     parent: int
     robot: int
@@ -75,7 +75,7 @@ class Role(NamedTuple):
     odometry: Sequence[int]
     offsets: Sequence[int]
     robot: int = -1
-    classes: Sequence[ClassNoise] = ()
+    odometry_models: Sequence[ModelNoise] = ()
 
 
 class _Conversion(NamedTuple):
@@ -91,9 +91,9 @@ class _Conversion(NamedTuple):
 class TrackerModel:
     """The priors of all parameters that a track may estimate, parents first, and its model in the core."""
 
-    priors: dict[Parameter, ClassPriors]
+    priors: dict[Parameter, ModelPriors]
     probabilities: Sequence[float]
-    """For each class of odometry, the prior probability that the team has it."""
+    """For each odometry model, the prior probability that the team has it."""
     core: _core.TrackerModel
     roles: Sequence[Role]
     beacons: frozenset[str]
@@ -145,7 +145,7 @@ class TrackerModel:
 
     @cached_property
     def _pooled(self) -> dict[Parameter, Prior]:
-        """The prior of each parameter around its configured value, without regard to the class of odometry."""
+        """The prior of each parameter around its configured value, without regard to the odometry model."""
         numbers = np.fromiter(chain(*chain(*(each.priors for each in self.priors.values()))), float)
         variance, weight, _, mean = numbers.reshape(-1, len(self.probabilities), 4).T
         variances, squares = np.dot(self.probabilities, [variance + mean**2, weight**2]).tolist()
@@ -229,8 +229,8 @@ def build_model(
     index = {p: k for k, p in enumerate(priors)}
     numbers = {robot: k for k, robot in enumerate(robots)}
     parameters = [
-        CoreParameter(index[parent] if parent else -1, numbers.get(owners[0], -1) if owners else -1, by_class)
-        for (_, owners), (parent, by_class) in priors.items()
+        CoreParameter(index[parent] if parent else -1, numbers.get(owners[0], -1) if owners else -1, by_model)
+        for (_, owners), (parent, by_model) in priors.items()
     ]
     radio = configuration.radio
     limits = configuration.status
@@ -243,7 +243,7 @@ def build_model(
         statistics=statistics.filter if has_tail else replace(statistics.filter, offset_freedom=inf),
         parameters=parameters,
         sources=[_describe_source(team, kind, index, noise.get(kind.name)) for kind in KINDS],
-        classes=team.probabilities,
+        odometry_models=team.probabilities,
         radio=(radio.rssi_at_1m_dbm, radio.path_loss_exponent),
         learns=learns,
         levels=(0 if team.is_noise_supplied else lowest, highest),
@@ -258,7 +258,9 @@ def build_model(
     for key in keys:
         own = ([index.get(Parameter(n, (key.robot,)), -1) for n in names] for names in (ODOMETRY_PARAMETERS, offsets))
         role = Role(configuration.beacons.get(key.robot) is not None, next(own), next(own))
-        roles.append(role if key.beacon else role._replace(robot=numbers[key.robot], classes=team.noise_of(key.robot)))
+        roles.append(
+            role if key.beacon else role._replace(robot=numbers[key.robot], odometry_models=team.noise_of(key.robot))
+        )
     return TrackerModel(priors, team.probabilities, core, roles, beacons, noise)
 
 

@@ -1,8 +1,8 @@
-"""The priors of the tracker's calibration parameters, and each robot's classes of odometry.
+"""The priors of the tracker's calibration parameters, and each robot's odometry models.
 
 The tracker's parameters are those of the factor graph, with two differences. The offset of a pair is the sum of one
 offset for each robot. And the part that all robots have in common is a parameter too, the parent of each robot's own.
-The parent of an odometry parameter has unit variance, so that each class can give it another weight.
+The parent of an odometry parameter has unit variance, so that each odometry model can give it another weight.
 
 Range offsets have Student's distribution with three degrees of freedom, because uncalibrated radios can be off by a
 meter.
@@ -32,11 +32,11 @@ from dgorl.estimator.sensors.models import (
 )
 from dgorl.estimator.sensors.obstacles import EXCESS
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
-from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_class, spread_of, supplied_sigma
-from dgorl.estimator.sensors.statistics import OdometryClass, TrackerStatistics
+from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_model, spread_of, supplied_sigma
+from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics
 
 _TURN_SCALES = ("turn_scale", "spot_turn_scale")
-_BY_CLASS = ("speed_scale", *_TURN_SCALES, "turn_asymmetry", "curvature", "yaw_rate_bias", "lag")
+_BY_MODEL = ("speed_scale", *_TURN_SCALES, "turn_asymmetry", "curvature", "yaw_rate_bias", "lag")
 _NEVER_CALIBRATED = ("gyro_start_bias", "creep")
 
 
@@ -49,15 +49,15 @@ class Prior(NamedTuple):
     mean: float = 0.0
 
 
-class ClassPriors(NamedTuple):
-    """The parent of a parameter, and its prior in each class of odometry."""
+class ModelPriors(NamedTuple):
+    """The parent of a parameter, and its prior in each odometry model."""
 
     parent: Parameter | None
     priors: tuple[Prior, ...]
 
 
-class ClassNoise(NamedTuple):
-    """A robot's noise in one class. ``OdometryClass`` in ``cpp/dgorl/tracking/model.hpp`` explains the fields."""
+class ModelNoise(NamedTuple):
+    """A robot's noise in one model. ``OdometryModel`` in ``cpp/dgorl/tracking/model.hpp`` explains the fields."""
 
     noise: tuple[float, float, float]
     turning_noise: float
@@ -88,7 +88,7 @@ class TeamPriors:
 
     @property
     def is_declared(self) -> bool:
-        """Whether the first class stands for exact sensors, and the second for a declaration that is wrong."""
+        """Whether the first odometry model stands for exact sensors, and the second for a declaration that is wrong."""
         return self.circumstances.provenance is Provenance.DECLARED
 
     @cached_property
@@ -104,15 +104,15 @@ class TeamPriors:
 
     @cached_property
     def probabilities(self) -> list[float]:
-        """For each class, the probability that all robots have it."""
+        """For each odometry model, the probability that all robots have it."""
         if not self.robots:
             return [1.0]
-        odds = [[each for _, each in own] for own in self._classes.values()]
+        odds = [[each for _, each in own] for own in self._models.values()]
         shares = [[each / sum(own) for each in own] for own in odds]
         return [sum(each) / len(shares) for each in zip(*shares, strict=True)]
 
-    def noise_of(self, robot: str) -> list[ClassNoise]:
-        """Return a robot's noise in each class. Noise that is supplied or stated holds in all of them.
+    def noise_of(self, robot: str) -> list[ModelNoise]:
+        """Return a robot's noise in each odometry model. Noise that is supplied or stated holds in all of them.
 
         Any other noise grows in turns and accelerations, because tires slip.
         """
@@ -121,25 +121,25 @@ class TeamPriors:
         is_fixed = self.is_noise_supplied or robot in self.circumstances.with_covariance
         is_fixed |= not (learns and motion.learned_noise)
         return [
-            ClassNoise(
+            ModelNoise(
                 (1.0, 1.0, 1.0) if is_fixed else _noise_factors(each, motion),
                 0.0 if is_fixed else each.turning_noise,
                 0.0 if is_fixed else self.statistics.slip_s2_m,
                 0.0 if self.is_declared else each.command_log_odds / len(self.robots),
             )
-            for each, _ in self._classes[robot]
+            for each, _ in self._models[robot]
         ]
 
-    def parameters(self) -> dict[Parameter, ClassPriors]:
+    def parameters(self) -> dict[Parameter, ModelPriors]:
         """Return the priors of all parameters of the sensors, parents first."""
         return dict((*self._odometry_priors(), *self._sensor_priors()))
 
-    def site_parameters(self) -> dict[Parameter, ClassPriors]:
+    def site_parameters(self) -> dict[Parameter, ModelPriors]:
         """Return the prior of the excess of an obstacle, if the site has a map."""
         if self.configuration.site_map is None:
             return {}
         prior = Prior(self._spread(EXCESS.name).shared ** 2)
-        return {EXCESS: ClassPriors(None, (prior,) * len(self.probabilities))}
+        return {EXCESS: ModelPriors(None, (prior,) * len(self.probabilities))}
 
     def tag_offset_variance(self) -> float:
         """Return the prior variance of the range offset between a robot and a tag."""
@@ -147,21 +147,21 @@ class TeamPriors:
         return self._widths("range_bias", exact=False)[0] ** 2 * (shared**2 + 2 * own**2)
 
     @cached_property
-    def _classes(self) -> Mapping[str, list[tuple[OdometryClass, float]]]:
-        return {robot: self._choose_classes(robot) for robot in self.robots}
+    def _models(self) -> Mapping[str, list[tuple[OdometryModel, float]]]:
+        return {robot: self._choose_models(robot) for robot in self.robots}
 
-    def _choose_classes(self, robot: str) -> list[tuple[OdometryClass, float]]:
-        """Return a robot's classes with their odds. All robots get equally many, some of which are impossible."""
+    def _choose_models(self, robot: str) -> list[tuple[OdometryModel, float]]:
+        """Return a robot's odometry models with their odds. All robots get equally many, and some are impossible."""
         statistics = self.statistics
         kind = declared_type(self.configuration, robot)
-        found = statistics.classes_of(kind)
+        found = statistics.odometry_models_of(kind)
         if self.is_declared:
-            found = [(statistics.classes.poor, each) for each in (1.0, statistics.wrong_declaration_odds)]
-        if self.configuration.calibration is not True:  # Nothing could choose between classes.
+            found = [(statistics.odometry_models.poor, each) for each in (1.0, statistics.wrong_declaration_odds)]
+        if self.configuration.calibration is not True:  # Nothing could choose between odometry models.
             return [(replace(found[:2][-1][0], typical_turn_scale=found[0][0].typical_turn_scale), 1.0)]
-        if not self.circumstances.shows_turns:  # Another turn scale gets a class only if it can be seen.
+        if not self.circumstances.shows_turns:  # Another turn scale gets an odometry model only if it can be seen.
             found[2:] = [each for each in found[2:] if each[0].typical_turn_scale == found[0][0].typical_turn_scale]
-        most = max(len(odds) + len(statistics.skid_odds.get(each, ())) for each, odds in statistics.class_odds.items())
+        most = max(len(odds) + len(statistics.skid_odds.get(each, ())) for each, odds in statistics.model_odds.items())
         return found + [(found[0][0], 0.0)] * (most - len(found))
 
     def _has_turn_scale(self, robot: str) -> bool:
@@ -173,7 +173,7 @@ class TeamPriors:
         return supplied_groups(self.configuration)
 
     def _widths(self, name: str, *, exact: bool = True) -> list[float]:
-        """Return for each class the factor by which a supplied value narrows the prior σ of a kind of parameter."""
+        """Return for each model the factor by which a supplied value narrows the prior σ of a kind of parameter."""
         if supplied_sigma(name, self.configuration) is not None:
             return [1.0] * len(self.probabilities)
         widths = [self.statistics.supplied_share if group_of(name) in self._supplied else 1.0] * len(self.probabilities)
@@ -186,34 +186,34 @@ class TeamPriors:
         configuration = self.configuration
         if name == "range_scale" and not self.has_baseline and supplied_sigma(name, configuration) is None:
             return Spread(statistics.sensors.range_scale)
-        return spread_of(name, presumed_class(statistics, configuration, owner), statistics, configuration)
+        return spread_of(name, presumed_model(statistics, configuration, owner), statistics, configuration)
 
-    def _odometry_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
-        used = {id(each): each for classes in self._classes.values() for each, _ in classes}
+    def _odometry_priors(self) -> Iterator[tuple[Parameter, ModelPriors]]:
+        used = {id(each): each for odometry_models in self._models.values() for each, _ in odometry_models}
         scales = {robot: motion_settings(self.configuration, robot).angular_scale for robot in self.robots}
-        for name in _BY_CLASS:
+        for name in _BY_MODEL:
             parent = Parameter(name, ()) if self._spread(name).shared else None
             widths = self._widths(name)
             if parent:
                 other, correlation = CORRELATIONS.get(name, ("", 0.0))
                 unit = Prior(1.0 - correlation**2, correlation)
-                yield parent, ClassPriors(Parameter(other, ()) if other else None, (unit,) * len(widths))
+                yield parent, ModelPriors(Parameter(other, ()) if other else None, (unit,) * len(widths))
             spreads = {key: spread_of(name, each, self.statistics, self.configuration) for key, each in used.items()}
-            for robot, classes in self._classes.items():
+            for robot, odometry_models in self._models.items():
                 priors = []
                 configured = scales[robot]
                 has_mean = name in _TURN_SCALES and not self._has_turn_scale(robot) and not self.is_declared
-                for (each, _), width in zip(classes, widths, strict=True):
+                for (each, _), width in zip(odometry_models, widths, strict=True):
                     shared, own, _ = spreads[id(each)]
                     variance = (width * own) ** 2
                     mean = log(each.typical_turn_scale / configured) if has_mean else 0.0
                     priors.append(Prior(variance, width * shared, variance / self.statistics.drift_time_s, mean))
-                yield Parameter(name, (robot,)), ClassPriors(parent, tuple(priors))
+                yield Parameter(name, (robot,)), ModelPriors(parent, tuple(priors))
 
-    def _sensor_priors(self) -> Iterator[tuple[Parameter, ClassPriors]]:
+    def _sensor_priors(self) -> Iterator[tuple[Parameter, ModelPriors]]:
         statistics = self.statistics
         everyone = (*self.robots, *sorted(self.beacons))
-        for name in (name for name in PARAMETERS if name not in (*_BY_CLASS, EXCESS.name)):
+        for name in (name for name in PARAMETERS if name not in (*_BY_MODEL, EXCESS.name)):
             shared, own, pair = self._spread(name)
             widths = self._widths(name)
             shared /= 2 if pair else 1  # A pair gets the shared part from both of its robots.
@@ -222,22 +222,22 @@ class TeamPriors:
                 other, correlation = CORRELATIONS.get(name, ("", 0.0))
                 weight = correlation * shared / self._spread(other or name).shared
                 priors = tuple(Prior((1.0 - correlation**2) * (width * shared) ** 2, weight) for width in widths)
-                yield parent, ClassPriors(Parameter(other, ()) if other else None, priors)
+                yield parent, ModelPriors(Parameter(other, ()) if other else None, priors)
             # A wider prior does not make a parameter less stable.
-            usual = default_spread(name, statistics.classes.poor, statistics).own ** 2
-            by_type: dict[DeclaredType | None, ClassPriors] = {}
+            usual = default_spread(name, statistics.odometry_models.poor, statistics).own ** 2
+            by_type: dict[DeclaredType | None, ModelPriors] = {}
             for owner in () if not own else self.robots if name in ODOMETRY_PARAMETERS else everyone:
                 if (kind := declared_type(self.configuration, owner)) not in by_type:
                     variance = self._spread(name, owner).own ** 2
                     drift = min(variance, usual) / statistics.drift_time_s
                     drift = statistics.gyro_bias_walk**2 if name == "gyro_bias" else drift
                     priors = tuple(Prior(width**2 * variance, 1.0, width**2 * drift) for width in widths)
-                    by_type[kind] = ClassPriors(parent, priors)
+                    by_type[kind] = ModelPriors(parent, priors)
                 yield Parameter(name, (owner,)), by_type[kind]
 
 
-def _noise_factors(odometry: OdometryClass, configured: Motion) -> tuple[float, float, float]:
-    """Return the noise of a class in x, y and heading, divided by that with which the odometry was integrated."""
+def _noise_factors(odometry: OdometryModel, configured: Motion) -> tuple[float, float, float]:
+    """Return the noise of a model in x, y and heading, divided by that with which the odometry was integrated."""
     heading = hypot(
         configured.heading_per_metre, sqrt(0.5) * configured.heading_per_radian, sqrt(2) * configured.heading_per_second
     )

@@ -113,8 +113,8 @@ def test_a_prediction_applies_the_estimated_calibration():
     scales = [p.value for p in localizer.update(61.5).calibration.parameters if p.name == "speed_scale"]
     assert max(scales) < 0.9
     predicted, updated = localizer.predict(64.5), localizer.update(64.5)
-    # A prediction uses the likeliest class of odometry, and an update all of them. The raw odometry of each robot
-    # is 0.3 m off. Headings do not change a distance, so the classes' turn scales do not matter much for it.
+    # A prediction uses the likeliest odometry model, and an update all of them. The raw odometry of each robot
+    # is 0.3 m off. Headings do not change a distance, so the odometry models' turn scales do not matter much for it.
     distances = [[np.hypot(*each[name].pose[:2]) for name in log.robots[1:]] for each in (predicted, updated)]
     np.testing.assert_allclose(*distances, atol=0.08)
 

@@ -59,7 +59,7 @@ def test_the_tracker_is_close_to_the_optimum(team: str, known: bool) -> None:
                 offset = np.subtract(first[peer].pose, optimum.pose)[:2]
                 distances.append(np.sqrt(offset @ np.linalg.solve(optimum.covariance[:2, :2], offset)))
                 ratios.append(np.sqrt(np.trace(first[peer].covariance) / np.trace(optimum.covariance)))
-    # The graph has neither slow errors nor classes of odometry, so its optimum differs by a part of the uncertainty.
+    # The graph has neither slow errors nor odometry models, so its optimum differs by a part of the uncertainty.
     # It also lacks the unlikely odometry faults, which move the tracker's mean while its odometry is not calibrated
     # yet. With odometry errors, eight seeds give 0.61 to 0.72.
     assert np.quantile(distances, 0.9) < 0.8

@@ -14,7 +14,7 @@ from dgorl.estimator.optimization.graph.component import Component, Step, single
 from dgorl.estimator.optimization.graph.window import load_into_core
 from dgorl.estimator.sensors.models import Parameter
 from dgorl.estimator.sensors.odometry import motion_settings
-from dgorl.estimator.sensors.priors import presumed_class, spread_of
+from dgorl.estimator.sensors.priors import presumed_model, spread_of
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
@@ -109,7 +109,7 @@ def _measure_sigmas(step: Step, world: Track) -> dict[SegmentKey, float]:
 def _find_error_sigmas(step: Step, robot: str) -> tuple[ErrorSigmas, ErrorSigmas, float]:
     """Return the priors of a robot's errors with its wheels' turn and with its gyro's, and that gyro's first bias."""
     configuration = step.view.given
-    presumed = presumed_class(STATISTICS, configuration, robot)
+    presumed = presumed_model(STATISTICS, configuration, robot)
     names = ("speed_scale", "turn_scale", "yaw_rate_bias", "curvature", "gyro_scale", "gyro_bias", "gyro_start_bias")
     root = step.view.sensors.calibration.root_of([Parameter(name, (robot,)) for name in names], configuration)
     speed, turn, bias, curvature, gyro_scale, gyro_bias, start_bias = np.linalg.norm(root, axis=1).tolist()

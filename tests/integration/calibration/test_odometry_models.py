@@ -1,4 +1,4 @@
-"""The tracker finds the class of each robot's odometry, and survives a short failure of one."""
+"""The tracker finds each robot's odometry model, and survives a short failure of one."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def heading_noise(calibration):
 
 @pytest.mark.parametrize(("jitter", "is_commanded"), [(0.0, True), (1e-3, False)])
 def test_twists_that_repeat_exactly_are_taken_for_commands(jitter, is_commanded):
-    """The robots are slow, so the ranges cannot tell the classes apart."""
+    """The robots are slow, so the ranges cannot tell the odometry models apart."""
     starts, random = np.column_stack([CENTERS, [0.0, 2.0, 4.0]]), np.random.default_rng(0)
     log = with_starts(log_of(starts, np.tile([0.05, 0.02], (14, 3, 1))))
     twists = [
@@ -85,7 +85,7 @@ def test_skidding_is_possible_in_the_first_turn_however_accurate_the_way_there()
     straight, turn = [(0.5, 0.0)] * 76, [(0.0, 0.5)] * 4
     found = drive(straight + turn + turn, 1e-3).team.checkpoint.calibration
     variance = found.covariance_of([Parameter("spot_turn_scale", ("r1",))]).item()
-    assert (variance - STATISTICS.classes.encoders.turn_scale**2) / np.log(0.6) ** 2 > 0.02
+    assert (variance - STATISTICS.odometry_models.encoders.turn_scale**2) / np.log(0.6) ** 2 > 0.02
 
 
 def test_commands_stay_commands_in_their_first_turn():
@@ -164,19 +164,20 @@ def test_a_wide_prior_of_the_range_bias_leaves_the_offsets_of_links_alone():
     assert wide == usual > 0.0
 
 
-def test_the_turn_scale_of_skidding_comes_with_the_noise_of_other_classes():
-    classes = STATISTICS.classes
-    skidding = [each for each, _ in STATISTICS.classes_of(None) if each.typical_turn_scale < 1.0]
+def test_the_turn_scale_of_skidding_comes_with_the_noise_of_other_models():
+    odometry_models = STATISTICS.odometry_models
+    skidding = [each for each, _ in STATISTICS.odometry_models_of(None) if each.typical_turn_scale < 1.0]
     assert skidding == [
-        replace(each, typical_turn_scale=0.6, turn_scale=0.12) for each in (classes.encoders, classes.slipping)
+        replace(each, typical_turn_scale=0.6, turn_scale=0.12)
+        for each in (odometry_models.encoders, odometry_models.slipping)
     ]
 
 
-@pytest.mark.parametrize("kind", STATISTICS.class_odds)
-def test_the_second_class_of_every_type_has_the_widest_priors(kind):
-    classes = [getattr(STATISTICS.classes, name) for name in STATISTICS.class_odds[kind]]
+@pytest.mark.parametrize("kind", STATISTICS.model_odds)
+def test_the_second_model_of_every_type_has_the_widest_priors(kind):
+    odometry_models = [getattr(STATISTICS.odometry_models, name) for name in STATISTICS.model_odds[kind]]
     for name in ("speed_scale", "turn_scale", "curvature", "yaw_rate_bias"):
-        assert getattr(classes[:2][-1], name) == max(getattr(each, name) for each in classes)
+        assert getattr(odometry_models[:2][-1], name) == max(getattr(each, name) for each in odometry_models)
 
 
 def test_a_newcomer_joins_the_track_and_no_range_counts_twice():
