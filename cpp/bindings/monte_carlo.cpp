@@ -28,12 +28,12 @@ class ParticleFilter {
 #undef DGORL_READ
   }
 
-  std::pair<std::optional<Cloud>, ExcessClasses> run(int member, const Cloud* earlier, double first_misfit,
-                                                     std::int64_t first,
-                                                     const std::vector<std::pair<double, bool>>& ends,
-                                                     const ErrorSigmas& with_wheels,
-                                                     const ErrorSigmas& with_gyro, double start_bias_sigma,
-                                                     ExcessClasses excess, std::uint64_t seed) const {
+  std::pair<std::optional<Cloud>, NlosBiasClasses> run(int member, const Cloud* earlier, double first_misfit,
+                                                       std::int64_t first,
+                                                       const std::vector<std::pair<double, bool>>& ends,
+                                                       const ErrorSigmas& with_wheels,
+                                                       const ErrorSigmas& with_gyro, double start_bias_sigma,
+                                                       NlosBiasClasses nlos_bias, std::uint64_t seed) const {
     if (member < 0) throw std::invalid_argument("member: index out of range");
     window_.index(member, first);
     if (ends.size() != window_.spans.size()) throw std::invalid_argument("peers: must have one per member");
@@ -45,8 +45,8 @@ class ParticleFilter {
     model.start_bias_sigma = start_bias_sigma;
     const monte_carlo::Drive drive = read_drive(model, window_, member, first, peers);
     std::optional<Cloud> cloud =
-        without_gil([&] { return localize_on_map(model, earlier, first_misfit, drive, excess, seed); });
-    return {std::move(cloud), excess};
+        without_gil([&] { return localize_on_map(model, earlier, first_misfit, drive, nlos_bias, seed); });
+    return {std::move(cloud), nlos_bias};
   }
 
  private:
@@ -72,7 +72,7 @@ nb::list list_modes(const Cloud& cloud) {
 }  // namespace
 
 void bind_monte_carlo(nb::module_& m) {
-  nb::class_<ExcessClasses>(m, "ExcessClasses");
+  nb::class_<NlosBiasClasses>(m, "NlosBiasClasses");
   nb::class_<Cloud>(m, "Cloud")
       .def_prop_ro("travel", [](const Cloud& self) { return self.record().travel; })
       .def_prop_ro("misfit", [](const Cloud& self) { return self.record().misfit; })
@@ -87,7 +87,7 @@ void bind_monte_carlo(nb::module_& m) {
       .def(nb::init<nb::handle, const Builder&, double, double>(), "tuning"_a, "component"_a, "low"_a,
            "now"_a)
       .def("run", &ParticleFilter::run, "member"_a, "earlier"_a.none(), "first_misfit"_a, "first"_a,
-           "peers"_a, "with_wheels"_a, "with_gyro"_a, "start_bias_sigma"_a, "excess"_a, "seed"_a);
+           "peers"_a, "with_wheels"_a, "with_gyro"_a, "start_bias_sigma"_a, "nlos_bias"_a, "seed"_a);
 }
 
 }  // namespace dgorl::bindings

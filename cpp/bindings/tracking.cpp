@@ -65,7 +65,7 @@ SourceModel source_of(nb::handle given) {
           field<bool>(given, "starts_cluttered"),
           field<double>(given, "usual_slow"),
           field<std::optional<Site>>(given, "site"),
-          field<int>(given, "obstacle_excess")};
+          field<int>(given, "obstacle_bias")};
 }
 
 void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb::iterable sources,
@@ -90,7 +90,7 @@ void make_model(Model* self, nb::handle statistics, nb::iterable parameters, nb:
   }
   for (const nb::handle given : sources) {
     const SourceModel& source = model.sources.emplace_back(source_of(given));
-    for (const int index : {source.shift, source.gain, source.delay, source.obstacle_excess})
+    for (const int index : {source.shift, source.gain, source.delay, source.obstacle_bias})
       require(is_parameter(index, model.parameters.size()), "sources: index out of range");
   }
   new (self) Model{std::make_shared<const TrackerModel>(std::move(model))};
@@ -245,7 +245,7 @@ nb::tuple parameters_of(const Run& run) {
     if (mixture.state_of(k) != kNoState) known.push_back(k), states.push_back(mixture.state_of(k));
   auto [mean, covariance] = moments_of(mixture, states);
   for (const SourceModel& source : mixture.model->sources) {
-    const auto k = std::find(known.begin(), known.end(), source.obstacle_excess) - known.begin();
+    const auto k = std::find(known.begin(), known.end(), source.obstacle_bias) - known.begin();
     if (k < mean.size()) covariance(k, k) += variance_of_classes(mixture, source.site->statistics);
   }
   return nb::make_tuple(known, to_numpy(mean), to_numpy(covariance));
@@ -398,9 +398,9 @@ Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_u
   return Tracker(std::move(track));
 }
 
-Tracker with_excess_classes(const Run& run, const ExcessClasses& classes) {
+Tracker with_nlos_bias_classes(const Run& run, const NlosBiasClasses& classes) {
   Track track = *run.track;
-  replace_excess_classes(track.mixture, classes);
+  replace_nlos_bias_classes(track.mixture, classes);
   return Tracker(std::move(track));
 }
 
@@ -422,7 +422,7 @@ nb::object faults_of(nb::handle residuals, std::size_t members, double fault_cos
 }  // namespace
 
 void bind_tracking(nb::module_& m) {
-  m.attr("EXCESS_SIGMA_M") = kExcessSigma;
+  m.attr("NLOS_BIAS_SIGMA_M") = kNlosBiasSigma;
   m.attr("BLOCKED_SHARE") = kBlockedShare;
   m.def("find_faults", &faults_of, "residuals"_a, "members"_a, "fault_cost"_a);
   nb::class_<Model>(m, "TrackerModel")
@@ -463,8 +463,8 @@ void bind_tracking(nb::module_& m) {
       .def("pose_origins", &pose_origins)
       .def("with_source", &with_source, "member"_a, "has_heading"_a)
       .def("with_pose_origin", &with_pose_origin, "member"_a, "by_operator"_a, "is_unverified"_a)
-      .def("excess_classes", [](const Run& run) { return run.track->mixture.obstacle_size.classes; })
-      .def("with_excess_classes", &with_excess_classes, "classes"_a)
+      .def("nlos_bias_classes", [](const Run& run) { return run.track->mixture.obstacle_size.classes; })
+      .def("with_nlos_bias_classes", &with_nlos_bias_classes, "classes"_a)
       .def("recall", &with_recalled, "estimates"_a)
       .def("coast", [](const Run& run) { return Tracker(run.track->coasting()); })
       .def("restart", &restart, "members"_a, "parameters"_a, "keeps_world"_a = true);

@@ -95,8 +95,8 @@ void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std:
                                     delay});
 }
 
-void set_site(Builder& builder, const Site& site, double excess, double variance, bool is_located) {
-  builder.open().site = {site, {excess, variance}, is_located};
+void set_site(Builder& builder, const Site& site, double nlos_bias, double variance, bool is_located) {
+  builder.open().site = {site, {nlos_bias, variance}, is_located};
 }
 
 void add_link(Builder& builder, std::array<int, 2> members, std::array<double, 2> stamps, const Triple& delta,
@@ -235,7 +235,7 @@ void bind_window(nb::module_& m) {
       .def("add_link", &add_link, "members"_a, "stamps"_a, "delta"_a, "information"_a, "is_measured"_a)
       .def("add_fix", &add_fix, "member"_a, "stamp"_a, "position"_a, "heading"_a.none(), "covariance"_a,
            "antenna"_a, "mount_sigma"_a)
-      .def("set_site", &set_site, "site"_a, "excess"_a, "variance"_a, "is_located"_a)
+      .def("set_site", &set_site, "site"_a, "nlos_bias"_a, "variance"_a, "is_located"_a)
       .def("copy", &Builder::copy)
       .def("leave_out", &leave_out, "keys"_a)
       .def(

@@ -23,8 +23,8 @@ OUTAGE_S: float
 PARKED_SPEED: float
 TURN_RADIUS_M: float
 """A motion is a standstill if its travel, with a turn counted at this radius, is slower than that speed in m/s."""
-EXCESS_SIGMA_M: float
-"""The standard deviation of the excess that an obstacle adds to a range."""
+NLOS_BIAS_SIGMA_M: float
+"""The standard deviation of the NLOS bias that an obstacle adds to a range."""
 BLOCKED_SHARE: float
 """The share of the ranges that are blocked on a site about which nothing is known."""
 
@@ -613,8 +613,8 @@ class Component:
 
         ``members`` holds the index of the reference, or −1 for the world, and that of the robot.
         """
-    def set_site(self, site: Site, excess: float, variance: float, is_located: bool) -> None:
-        """Correct the ranges of its windows for obstacles, each of which has a mean ``excess`` with this ``variance``.
+    def set_site(self, site: Site, nlos_bias: float, variance: float, is_located: bool) -> None:
+        """Correct the ranges of its windows for obstacles, each with a mean ``nlos_bias`` of this ``variance``.
 
         The site's map applies only if the component ``is_located`` in the world frame.
         """
@@ -646,8 +646,8 @@ class Site:
         """Return the expected number of obstacles on a link of which only the length in meters is known."""
 
 @final
-class ExcessClasses:
-    """The evidence for each size that the excess of a site's obstacles may have."""
+class NlosBiasClasses:
+    """The evidence for each size that the NLOS bias of a site's obstacles may have."""
 
 @final
 class Cloud:
@@ -682,9 +682,9 @@ class ParticleFilter:
         with_wheels: Sequence[float],
         with_gyro: Sequence[float],
         start_bias_sigma: float,
-        excess: ExcessClasses,
+        nlos_bias: NlosBiasClasses,
         seed: int,
-    ) -> tuple[Cloud | None, ExcessClasses]:
+    ) -> tuple[Cloud | None, NlosBiasClasses]:
         """Follow a member from the keyframe ``first`` to its newest one. There is no cloud while its area is too large.
 
         ``peers`` has the σ of each member's world position, or infinity, and whether its earlier ranges are new.
@@ -821,9 +821,9 @@ class TrackerRun:
         """Return a tracker in which a fix has given a member its pose. If that ``is_unverified``, ranges must agree."""
     def coast(self) -> Tracker:
         """Return a tracker with one Gaussian over the same poses and parameters, which uses only odometry."""
-    def excess_classes(self) -> ExcessClasses: ...
-    def with_excess_classes(self, classes: ExcessClasses) -> Tracker:
-        """Return a tracker whose mean excess of an obstacle follows these classes."""
+    def nlos_bias_classes(self) -> NlosBiasClasses: ...
+    def with_nlos_bias_classes(self, classes: NlosBiasClasses) -> Tracker:
+        """Return a tracker whose mean NLOS bias of an obstacle follows these classes."""
     def recall(self, estimates: Sequence[tuple[int, float, float, float]]) -> Tracker:
         """Return a tracker that starts with earlier estimates of the parameters that have had no effect yet.
 

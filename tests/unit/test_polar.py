@@ -59,7 +59,7 @@ def test_longer_ranges_may_be_blocked_and_only_widen_the_distance(status, sigmas
 
 @pytest.mark.parametrize(("bounds", "sigma"), [(None, 0.1), ((2.4, 3.6), sqrt(0.01 + 0.02 * 3.0))])
 def test_a_located_pose_that_no_range_contradicts_keeps_its_distance(bounds, sigma):
-    """Ranges that agree do not confirm the pose's own σ, because it may have absorbed their excess."""
+    """Ranges that agree do not confirm the pose's own σ, because it may have absorbed their NLOS bias."""
     located = peer(0.0, 3.0, range_bounds=bounds)
     assert (located.distance, located.distance_sigma) == pytest.approx((3.0, sigma))
 

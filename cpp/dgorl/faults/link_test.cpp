@@ -45,9 +45,9 @@ double log_faulty(double excess, double variance, double per_metre) {
 
 // The log density of an excess in NLOS. It is flat up to the largest usual one, and decays beyond that.
 double log_blocked(double excess, double variance, double per_metre) {
-  const double sigma = std::sqrt(variance), flat = kLargestUsualExcess * per_metre + sigma;
-  const double tail = kExcessSigma * per_metre + sigma;
-  const double above_least = 0.5 * std::erfc((kLeastExcessSigmas - excess) / (std::sqrt(2.0) * sigma));
+  const double sigma = std::sqrt(variance), flat = kLargestUsualNlosBias * per_metre + sigma;
+  const double tail = kNlosBiasSigma * per_metre + sigma;
+  const double above_least = 0.5 * std::erfc((kLeastNlosBiasSigmas - excess) / (std::sqrt(2.0) * sigma));
   return std::log(std::max(above_least, 1e-300) / (flat + tail)) - std::max(excess - flat, 0.0) / tail;
 }
 
@@ -75,7 +75,7 @@ void LinkTest::follow_level(const Innovation& v) {
   }
   // Corrections and odometry noise change the prediction by about as much as they change its variance.
   const double change = std::abs(v.predicted - predicted), kept = std::exp(-dt / kDriftMemory);
-  variance += change + square(kExcessWalk * v.per_metre) * dt;
+  variance += change + square(kNlosBiasWalk * v.per_metre) * dt;
   drift *= kept, drift_variance = square(kept) * drift_variance + v.usual_share * change;
   onset *= std::exp(-dt / kOnsetMemory);
   const double noise = 1.0 + (is_blocked() ? square(kBlockedScatter * v.per_metre) : 0.0);
@@ -117,7 +117,7 @@ void LinkTest::judge(const Innovation& v, double dt) {
   strain = std::max(strain + drifting * dt / kDriftMemory, 0.0);
   const double faulty = log_faulty(level, spread, v.per_metre);
   const double detour = v.detour_share > 0.0 ? log_detour(level, spread, v) : -INFINITY;
-  // The excess of a blocked range can drift too, the more often the more obstacles there are. That of a
+  // The NLOS bias of a blocked range can drift too, the more often the more obstacles there are. That of a
   // reflection drifts like a fault, because its signal arrives from another direction.
   const auto evidence = [&](double direct, double power) {
     const double sound = log_sum(std::log1p(-v.detour_share) + direct, detour);
@@ -139,7 +139,7 @@ void LinkTest::absorb(double change, double remaining_variance) {
   predicted = remaining_variance;
 }
 
-void LinkTest::end_excess() {
+void LinkTest::end_nlos_bias() {
   if (drift < 0.0) drift = strain = failures = fault_in_open = fault_behind_obstacle = 0.0;
 }
 

@@ -26,7 +26,7 @@ struct Innovation {
   // The share of the odometry noise that is usual. The tracker can explain a fault by a sudden rise of that
   // noise.
   double usual_share = 1.0;
-  // The probability that mapped obstacles hide the direct path, and the mean excess of the reflection.
+  // The probability that mapped obstacles hide the direct path, and the mean NLOS bias of the reflection.
   double detour_share = 0.0, detour_mean = 1.0;
 };
 
@@ -48,8 +48,8 @@ struct LinkTest {
   void observe(const Innovation& innovation);
   // Records that the tracker has used the last measurement, which has moved the prediction by `change`.
   void absorb(double change, double remaining_variance);
-  // Records that the link has become clear. An excess may fade gradually, which is no drift of the robots.
-  void end_excess();
+  // Records that the link has become clear. An NLOS bias may fade gradually, which is no drift of the robots.
+  void end_nlos_bias();
 
  private:
   bool is_blocked() const { return nlos_log_odds > 0.0; }

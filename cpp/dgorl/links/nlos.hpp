@@ -7,16 +7,16 @@
 
 namespace dgorl {
 
-// The mean and the standard deviation of a new excess [m], by which a blocked range is too long. Behind one
-// to three racks and in a furnished flat, the measured excesses above kLeastExcess have medians of 0.4 to 0.6
-// m.
-constexpr double kTypicalExcess = 0.5, kExcessSigma = 0.5;
-constexpr double kLeastExcess = 0.2;  // A smaller excess [m] is a slow error.
-constexpr double kLargestUsualExcess = kTypicalExcess + 2.0 * kExcessSigma;
+// The mean and the standard deviation of a new NLOS bias [m], by which a blocked range is too long. Behind
+// one to three racks and in a furnished flat, the measured NLOS biases above kLeastNlosBias have medians of
+// 0.4 to 0.6 m.
+constexpr double kTypicalNlosBias = 0.5, kNlosBiasSigma = 0.5;
+constexpr double kLeastNlosBias = 0.2;  // A smaller NLOS bias [m] is a slow error.
+constexpr double kLargestUsualNlosBias = kTypicalNlosBias + 2.0 * kNlosBiasSigma;
 constexpr double kBlockedScatter = 0.1;  // Blocked ranges have this much additional noise [m].
-constexpr double kExcessWalk = 0.1;      // its random walk [m/sqrt(s)]
-// A smaller excess, in standard deviations of the range, does no harm and does not count as NLOS.
-constexpr double kLeastExcessSigmas = 2.0;
+constexpr double kNlosBiasWalk = 0.1;    // its random walk [m/sqrt(s)]
+// A smaller NLOS bias, in standard deviations of the range, does no harm and does not count as NLOS.
+constexpr double kLeastNlosBiasSigmas = 2.0;
 
 // The mean time [s] for which an obstacle that stands, such as a rack, blocks a moving link. The tracker also
 // meets those that pass, so it starts from a shorter time, and learns that of its site up to a limit. Without
@@ -24,7 +24,7 @@ constexpr double kLeastExcessSigmas = 2.0;
 constexpr double kStandingTime = 15.0, kBlockedTime = 6.0, kLongestBlockedTime = 20.0;
 constexpr double kClearTime = 42.0;  // the fitted mean time [s] for which a link stays clear
 constexpr double kBlockedShare = kStandingTime / (kClearTime + kStandingTime);  // on a site that is not known
-constexpr double kExcessJumpTime = 10.0;  // A blocked link meets another obstacle this often [s].
+constexpr double kNlosBiasJumpTime = 10.0;  // A blocked link meets another obstacle this often [s].
 
 // Returns the evidence for NLOS in the probability that a radio reports. Radios misjudge, so it is limited.
 inline double radio_log_odds(double probability) {

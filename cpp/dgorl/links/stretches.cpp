@@ -12,9 +12,9 @@ namespace {
 constexpr double kBlock = 1.0;          // [s]
 constexpr double kLastingError = 0.03;  // Multipath does not average out within a block [m].
 // A graph has no states for the slow error and the offset of a link, which together are this large [m]. They
-// must not pass for the least excess.
+// must not pass for the least NLOS bias.
 constexpr double kUnmodeledError = 0.1;
-constexpr double kExcessTime = 5.0;  // The excess is drawn toward the typical one within this time [s].
+constexpr double kNlosBiasTime = 5.0;  // The NLOS bias is drawn toward the typical one within this time [s].
 // The Hessian cannot link blocks, so a blocked link gives it this information instead [1/(m^2 s)].
 constexpr double kBlockedInformation = 0.6;
 
@@ -30,7 +30,7 @@ struct Student {
   }
 };
 
-// The three explanations of a block: line of sight, a new excess, and the excess of the block before.
+// The three explanations of a block: line of sight, a new NLOS bias, and that of the block before.
 enum Cause { kClear, kNew, kKept, kCauses };
 
 struct Judged {
@@ -58,7 +58,7 @@ Stretches::Stretches(const Rows<3>& rows) : order_(rows.rows()) {
         continues ? kBlock * std::max(name(first).second - name(first - 1).second, 1.0) : INFINITY;
     const double mixed = -std::expm1(-dt / kClearTime - dt / kStandingTime);
     blocks_.push_back({first, end - first, dt, kBlockedShare * mixed, (1.0 - kBlockedShare) * mixed,
-                       -std::expm1(-dt / kExcessJumpTime), std::exp(reported / (end - first))});
+                       -std::expm1(-dt / kNlosBiasJumpTime), std::exp(reported / (end - first))});
   }
 }
 
@@ -81,11 +81,12 @@ double Stretches::cost(const std::vector<RangeError>& errors, std::vector<Pull>*
     own.sigma = std::sqrt(variance + square(kLastingError));
     own.blocked_variance = square(own.sigma) + square(kBlockedScatter) / block.count;
 
-    const Student clear(own.excess, own.sigma), size(own.excess - kTypicalExcess, kExcessSigma);
-    const double least = std::max(kLeastExcess + kUnmodeledError, kLeastExcessSigmas * own.sigma);
+    const Student clear(own.excess, own.sigma), size(own.excess - kTypicalNlosBias, kNlosBiasSigma);
+    const double least = std::max(kLeastNlosBias + kUnmodeledError, kLeastNlosBiasSigmas * own.sigma);
     const Student bound(std::min(own.excess - least, 0.0), own.sigma);
     // The bound cuts off about a quarter of the distribution of sizes.
-    const double blocked = block.reported * bound.shape(), fresh = size.shape() / (0.75 * kPi * kExcessSigma);
+    const double blocked = block.reported * bound.shape(),
+                 fresh = size.shape() / (0.75 * kPi * kNlosBiasSigma);
     const double stays = last * (1.0 - block.ends),
                  enters = (1.0 - last) * block.begins + stays * block.jumps;
     own.probability[kClear] = (last * block.ends + (1.0 - last) * (1.0 - block.begins)) / (kPi * own.sigma);
@@ -94,7 +95,7 @@ double Stretches::cost(const std::vector<RangeError>& errors, std::vector<Pull>*
     own.probability[kNew] = enters * blocked * fresh, own.slope[kNew] = bound.slope + size.slope;
     own.entered = stays * block.jumps / enters;
     if (std::isfinite(block.elapsed)) {
-      const double walked = square(kExcessWalk) * block.elapsed, power = kBlock / kExcessTime;
+      const double walked = square(kNlosBiasWalk) * block.elapsed, power = kBlock / kNlosBiasTime;
       const double sigma = std::sqrt(own.blocked_variance + all[b - 1].blocked_variance + walked);
       const Student step(own.excess - all[b - 1].excess, sigma);
       const double drawn = 1.0 / (1.0 + 2.0 * power * (1.0 / size.weight - 1.0));

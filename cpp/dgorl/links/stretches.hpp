@@ -42,8 +42,8 @@ class Stretches {
     int first, count;     // of its entries in `order_`
     double elapsed;       // since the link's previous block [s], or infinity
     double begins, ends;  // the probabilities that NLOS has begun or ended meanwhile
-    double jumps;         // the probability that the excess has jumped meanwhile, if the link stays blocked
-    double reported;      // the likelihood ratio of NLOS according to the radio
+    double jumps;     // the probability that the NLOS bias has jumped meanwhile, if the link stays blocked
+    double reported;  // the likelihood ratio of NLOS according to the radio
   };
   std::vector<int> order_;
   std::vector<Block> blocks_;

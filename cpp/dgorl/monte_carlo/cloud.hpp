@@ -8,8 +8,8 @@
 
 namespace dgorl::monte_carlo {
 
-// A particle has the errors of its sensors, and one that chooses the size of the obstacles' excess.
-constexpr int kExcessSize = kSensorErrors, kErrors = kSensorErrors + 1;
+// A particle has the errors of its sensors, and one that chooses the size of the obstacles' NLOS bias.
+constexpr int kNlosBiasSize = kSensorErrors, kErrors = kSensorErrors + 1;
 
 struct Particle {
   float x, y;  // from the origin of its cloud [m]

@@ -9,8 +9,8 @@ namespace {
 
 // A ring rests on so many ranges of its link, because a single one may be an outlier.
 constexpr int kRingRanges = 3;
-// A ring allows for an excess of this length [m], or of this share of the range, and for so many sigmas.
-constexpr double kRingExcess = 4.0, kRingExcessShare = 0.4, kRingSigmas = 4.0;
+// A ring allows for an NLOS bias of this length [m], or of this share of the range, and for so many sigmas.
+constexpr double kRingNlosBias = 4.0, kRingNlosBiasShare = 0.4, kRingSigmas = 4.0;
 
 constexpr double kLongestLeg = 20.0;  // No robot drives this far [m] between two keyframes.
 
@@ -40,8 +40,8 @@ std::vector<Leg> read_legs(const Window& window, int member, std::int64_t first)
 void widen_ring(LinkRecord& link, const LocatedRange& range, double away) {
   if (link.count++ == 0) link.ring.center = range.other;
   const double margin = away + kRingSigmas * range.sigma + (range.other - link.ring.center).norm();
-  const double excess = std::max(kRingExcess, kRingExcessShare * range.value) + std::abs(range.height);
-  link.ring.inner = std::min(link.ring.inner, std::max(range.value - excess - margin, 0.0));
+  const double nlos_bias = std::max(kRingNlosBias, kRingNlosBiasShare * range.value) + std::abs(range.height);
+  link.ring.inner = std::min(link.ring.inner, std::max(range.value - nlos_bias - margin, 0.0));
   link.ring.outer = std::max(link.ring.outer, range.value + margin);
 }
 

@@ -114,13 +114,13 @@ struct Pending {
 class Filter {
  public:
   Filter(const MonteCarloModel& model, std::vector<Particle> particles, const FilterRecord& record,
-         ExcessClasses& excess, Random random)
+         NlosBiasClasses& nlos_bias, Random random)
       : model_(model),
         tuning_(model.tuning),
         particles_(std::move(particles)),
         weights_(normalize_weights(particles_)),
         record_(record),
-        excess_(excess),
+        nlos_bias_(nlos_bias),
         random_(random) {}
 
   Cloud follow(const Drive& drive) {
@@ -181,7 +181,7 @@ class Filter {
   void weigh(const LocatedRange& range) {
     const std::vector<float> densities =
         predict_range(model_, particles_, weights_, range, pending_.motion.transform(range.antenna),
-                      record_.origin, excess_);
+                      record_.origin, nlos_bias_);
     const auto share = static_cast<float>(range.share);
     double density = 0.0;
     for (std::size_t k = 0; k < particles_.size(); ++k) {
@@ -253,7 +253,7 @@ class Filter {
   std::vector<Particle> particles_;
   std::vector<float> weights_;
   FilterRecord record_;
-  ExcessClasses& excess_;
+  NlosBiasClasses& nlos_bias_;
   Random random_;
   Pending pending_;
 };
@@ -261,7 +261,7 @@ class Filter {
 }  // namespace
 
 std::optional<Cloud> localize_on_map(const MonteCarloModel& model, const Cloud* earlier, double first_misfit,
-                                     const Drive& drive, ExcessClasses& excess, std::uint64_t seed) {
+                                     const Drive& drive, NlosBiasClasses& nlos_bias, std::uint64_t seed) {
   if (drive.is_cut) earlier = nullptr;
   if (!earlier && !drive.start && drive.length() < model.tuning.blind_travel_m) return {};
   Random random(seed);
@@ -270,7 +270,7 @@ std::optional<Cloud> localize_on_map(const MonteCarloModel& model, const Cloud* 
   std::vector<Particle> particles =
       earlier ? earlier->particles() : draw_particles(model, drive.start, record.origin, random);
   if (particles.empty()) return {};
-  return Filter(model, std::move(particles), record, excess, random).follow(drive);
+  return Filter(model, std::move(particles), record, nlos_bias, random).follow(drive);
 }
 
 }  // namespace dgorl::monte_carlo

@@ -9,8 +9,8 @@ namespace dgorl::monte_carlo {
 
 // Returns the cloud after a drive. Without an `earlier` one, the particles begin wherever the robot may be,
 // with the `first_misfit` [nats]. Returns nothing while that area is too large for them. The ranges also
-// weigh the classes of the `excess`.
+// weigh the classes of the `nlos_bias`.
 std::optional<Cloud> localize_on_map(const MonteCarloModel& model, const Cloud* earlier, double first_misfit,
-                                     const Drive& drive, ExcessClasses& excess, std::uint64_t seed);
+                                     const Drive& drive, NlosBiasClasses& nlos_bias, std::uint64_t seed);
 
 }  // namespace dgorl::monte_carlo

@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "dgorl/obstacles/excess.hpp"
+#include "dgorl/obstacles/nlos_bias.hpp"
 
 namespace dgorl::monte_carlo {
 

@@ -5,7 +5,7 @@
 namespace dgorl::monte_carlo {
 namespace {
 
-constexpr int kMostObstacles = 5, kSizes = ExcessClasses::kSizes;
+constexpr int kMostObstacles = 5, kSizes = NlosBiasClasses::kSizes;
 // The rays of a fan end this share of the blur apart, and each particle uses so many neighboring ones.
 constexpr double kRaySpacing = 0.7;
 constexpr int kRays = 3, kMostDirections = 4096;
@@ -98,11 +98,11 @@ int step_of(float sigmas) {
   return static_cast<int>(std::clamp(step + 0.5F, 0.0F, kSteps - 1.0F));
 }
 
-// Gives each particle one size of the excess, by the quantile of its error. A pose behind heavy walls
+// Gives each particle one size of the NLOS bias, by the quantile of its error. A pose behind heavy walls
 // then pays for their prior once, and not with each range.
 class SizeChoice {
  public:
-  explicit SizeChoice(const ExcessClasses::Values& probabilities) {
+  explicit SizeChoice(const NlosBiasClasses::Values& probabilities) {
     double below = 0.0;
     for (int size = 0; size < kSizes - 1; ++size) {
       below += probabilities[size] + probabilities[size + kSizes];
@@ -113,7 +113,7 @@ class SizeChoice {
 
   int of(const Particle& p) const {
     int size = 0;
-    for (const float limit : limits_) size += p.errors[kExcessSize] > limit;
+    for (const float limit : limits_) size += p.errors[kNlosBiasSize] > limit;
     return size;
   }
 
@@ -142,7 +142,7 @@ struct SizeWeights {
 
 std::vector<float> predict_range(const MonteCarloModel& model, const std::vector<Particle>& particles,
                                  const std::vector<float>& weights, const LocatedRange& range,
-                                 const Vector2& antenna, const Vector2& origin, ExcessClasses& excess) {
+                                 const Vector2& antenna, const Vector2& origin, NlosBiasClasses& nlos_bias) {
   const ObstacleStatistics& statistics = model.site.statistics;
   const auto offset_sigma = static_cast<float>(model.with_wheels[kRangeOffset]);
   Fan fan(model.site, range.other,
@@ -153,7 +153,7 @@ std::vector<float> predict_range(const MonteCarloModel& model, const std::vector
 
   // The particles fall into few cells of a table, so the densities are computed only for those.
   std::vector<std::array<std::uint16_t, kRays>> cells(particles.size());
-  const SizeChoice sizes(excess.probabilities(statistics));
+  const SizeChoice sizes(nlos_bias.probabilities(statistics));
   std::vector<SizeWeights> in_cells((kMostObstacles + 1) * kSteps);
   SizeWeights in_all;
   for (std::size_t k = 0; k < particles.size(); ++k) {
@@ -172,22 +172,22 @@ std::vector<float> predict_range(const MonteCarloModel& model, const std::vector
     }
   }
 
-  ExcessClasses::Values of_classes = {};
-  const double saturation = excess.saturation(statistics);
+  NlosBiasClasses::Values of_classes = {};
+  const double saturation = nlos_bias.saturation(statistics);
   std::vector<std::array<float, kSizes>> table(in_cells.size());
   for (std::size_t cell = 0; cell < in_cells.size(); ++cell) {
     if (!in_cells[cell].is_used) continue;
     const auto count = static_cast<int>(cell / kSteps);
     const double error = range.sigma * error_at(static_cast<int>(cell % kSteps));
-    for (int k = 0; k < ExcessClasses::kCount; ++k) {
+    for (int k = 0; k < NlosBiasClasses::kCount; ++k) {
       const double density = range_density(statistics, k, error, range.sigma, count);
       const double share = k < kSizes ? 1.0 - saturation : saturation;
       table[cell][k % kSizes] += static_cast<float>(share * density / kRays);
       of_classes[k] += density * in_cells[cell].of_class(k) / in_all.of_class(k);
     }
   }
-  excess.weigh(statistics, of_classes,
-               range.share * model.tuning.independent_travel_m / statistics.excess_travel_m);
+  nlos_bias.weigh(statistics, of_classes,
+                  range.share * model.tuning.independent_travel_m / statistics.nlos_bias_travel_m);
 
   std::vector<float> densities(particles.size());
   for (std::size_t k = 0; k < particles.size(); ++k) {

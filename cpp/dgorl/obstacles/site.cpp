@@ -12,8 +12,8 @@ constexpr int kRays = 6;
 constexpr double kLengthStep = 3.0;  // The mean counts belong to multiples of this length [m].
 // So many links of each length are sampled, from at most so many positions on the map.
 constexpr std::size_t kSampledLinks = 512, kMostPositions = 32768;
-// The first path passes around an edge with hardly any excess. Obstacles therefore count with this power of
-// the share of the rays that are blocked. It is fitted on three lidar maps, and fits a real office too.
+// The first path passes around an edge with hardly any NLOS bias. Obstacles therefore count with this power
+// of the share of the rays that are blocked. It is fitted on three lidar maps, and fits a real office too.
 constexpr double kGrazingPower = 2.0;
 using RayEnds = std::array<Vector2, kRays>;
 

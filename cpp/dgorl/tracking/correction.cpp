@@ -26,11 +26,11 @@ constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s]
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
 
-// Returns the probability that an excess with this mean and variance exceeds the least one. No obstacle
+// Returns the probability that an NLOS bias with this mean and variance exceeds the least one. No obstacle
 // shortens a range.
-double excess_probability(double mean, double variance) {
-  return std::max(0.5 * std::erfc((kLeastExcess - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))),
-                  1e-300);
+double nlos_bias_probability(double mean, double variance) {
+  return std::max(
+      0.5 * std::erfc((kLeastNlosBias - mean) / std::sqrt(2.0 * (std::max(variance, 0.0) + 1e-6))), 1e-300);
 }
 
 // Returns how often per second a link leaves the clear or the blocked state.
@@ -159,7 +159,7 @@ class Correction {
       const int offset = mixture.links[number_].offset;
       parent.expected.residual -= h.gaussian.value(offset);
       parent.expected.row.add(offset, 1.0);
-      if (model_.site) expect_excess(mixture, h, model_, obstacles_.present, parent.expected);
+      if (model_.site) expect_nlos_bias(mixture, h, model_, obstacles_.present, parent.expected);
       h.gaussian.times(parent.expected.row, parent.gain);
       parent.of_poses = std::max(parent.expected.row.dot(parent.gain), 0.0);
       test_link(h, parent);
@@ -198,7 +198,7 @@ class Correction {
     if (is_parked()) keep_odds_of_modes(mixture_, branches);
     const Branch likeliest = *std::max_element(branches.begin(), branches.end(), is_less_likely);
     const Verdict verdict{likeliest.kind != Branch::kOutlier && !likeliest.is_blocked,
-                          likeliest.kind == Branch::kContinues && likeliest.error <= kLargestUsualExcess,
+                          likeliest.kind == Branch::kContinues && likeliest.error <= kLargestUsualNlosBias,
                           innovation_as(likeliest.kind == Branch::kOutlier ? LinkUse::kOutlier
                                         : likeliest.is_blocked             ? LinkUse::kBlocked
                                                                            : LinkUse::kClear)};
@@ -226,16 +226,16 @@ class Correction {
   void weigh_classes() const {
     const Hypothesis& h = mixture_.best();
     const double lasting = slow_variance(*mixture_.model, h, z_.source) + model_.link_offset;
-    weigh_excess_classes(mixture_, model_, obstacles_, expect(mixture_, h, z_),
-                         noise(h, false) + z_.added_variance + lasting);
+    weigh_nlos_bias_classes(mixture_, model_, obstacles_, expect(mixture_, h, z_),
+                            noise(h, false) + z_.added_variance + lasting);
   }
 
   bool is_parked() const { return parked_ == gap_; }
   bool is_late() const { return mixture_.links[number_].stamp > z_.stamp; }
 
-  // The random part of the obstacles' excess belongs to the link's offset. A link without states counts it as
-  // a slow error instead, with this variance.
-  double stateless_excess() const { return state_ == kNoState ? obstacles_.variance : 0.0; }
+  // The random part of the obstacles' NLOS bias belongs to the link's offset. A link without states counts it
+  // as a slow error instead, with this variance.
+  double stateless_nlos_bias() const { return state_ == kNoState ? obstacles_.variance : 0.0; }
 
   // Returns whether odometry carries the error across the link from one range to the next. The ranges then
   // cannot average out their linearization error. A tag's unknown motion renews that error instead.
@@ -253,7 +253,7 @@ class Correction {
   }
 
   double slow_error(const Hypothesis& h) const {
-    return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance + stateless_excess();
+    return slow_variance(*mixture_.model, h, z_.source) + z_.added_slow_variance + stateless_nlos_bias();
   }
 
   Decay decay_of(double shadowing_m) const {
@@ -291,21 +291,22 @@ class Correction {
   void age_link(Hypothesis& h) const {
     if (is_late()) return;
     if (const int offset = mixture_.links[number_].offset; offset != kNoState) age_offset(h, offset);
-    if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kExcessWalk) * aged_);
+    if (h.links[number_].is_blocked) return set_error(h, 1.0, square(kNlosBiasWalk) * aged_);
     const double kept = decay(h).kept;
     if (model_.site && state_ == kNoState) {
-      const auto [factor, added] = obstacles_.fade_with(slow_error(h) - stateless_excess(), kept);
+      const auto [factor, added] = obstacles_.fade_with(slow_error(h) - stateless_nlos_bias(), kept);
       return set_error(h, factor, added);
     }
     set_error(h, kept, slow_error(h) * (1.0 - square(kept)));
   }
 
-  // Passes the innovation without the link's error to the fault test, because an excess can absorb a fault.
+  // Passes the innovation without the link's error to the fault test, because an NLOS bias can absorb a
+  // fault.
   void test_link(Hypothesis& h, Parent& parent) const {
     const SourceBelief& belief = h.sources[z_.source];
     const Expectation& e = parent.expected;
     const double unit = std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) +
-                                  z_.added_variance + stateless_excess());
+                                  z_.added_variance + stateless_nlos_bias());
     const double onsets = change_rate(*mixture_.model, belief, false);
     const double blocked = std::min(onsets / (onsets + change_rate(*mixture_.model, belief, true)), 0.5);
     parent.unit = std::copysign(unit, e.per_metre);
@@ -350,8 +351,8 @@ class Correction {
     if (!b.is_blocked) return b;
     const double gain = (shared + b.error_variance) / b.variance;
     const double after =
-        excess_probability(b.error + gain * b.innovation, b.error_variance - square(gain) * b.variance);
-    b.weight += std::log(after / excess_probability(b.error, b.error_variance)) +
+        nlos_bias_probability(b.error + gain * b.innovation, b.error_variance - square(gain) * b.variance);
+    b.weight += std::log(after / nlos_bias_probability(b.error, b.error_variance)) +
                 z_.radio_log_odds * std::min(aged_ / statistics_.nlos_report_time_s, 1.0);
     return b;
   }
@@ -381,18 +382,18 @@ class Correction {
       const double switches =
           -std::expm1(-rates * gap_) * change_rate(*mixture_.model, belief, link.is_blocked) / rates;
       const double jumps =
-          link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / kExcessJumpTime) : switches;
+          link.is_blocked ? (switches - 1.0) * std::expm1(-gap_ / kNlosBiasJumpTime) : switches;
       const auto begins = [&](double mean, double sigma, double share) {
         return weigh({Branch::kBegins, k, weight, true, mean, square(sigma)}, jumps * share, 0.0);
       };
       const double partial = link.is_blocked ? statistics_.partial_jump_share : 0.0;
-      const double large = statistics_.large_excess_share;
+      const double large = statistics_.large_nlos_bias_share;
       out.push_back(std::max(
-          begins(kTypicalExcess, kExcessSigma, (1.0 - partial) * (1.0 - large)),
-          begins(statistics_.large_excess_m, statistics_.large_excess_sigma_m, (1.0 - partial) * large),
+          begins(kTypicalNlosBias, kNlosBiasSigma, (1.0 - partial) * (1.0 - large)),
+          begins(statistics_.large_nlos_bias_m, statistics_.large_nlos_bias_sigma_m, (1.0 - partial) * large),
           is_less_likely));
       if (link.is_blocked) {
-        // A step keeps the error of the old excess, so it says nothing about the true distance.
+        // A step keeps the error of the old NLOS bias, so it says nothing about the true distance.
         Branch steps = continues;
         steps.kind = Branch::kSteps;
         steps.error_variance += square(statistics_.partial_jump_sigma_m);
@@ -405,7 +406,7 @@ class Correction {
     if (const double rate = clutter_step_rate(h); rate > 0.0) {
       Branch steps = continues;
       steps.kind = Branch::kClutterSteps;
-      steps.error_variance += square(kExcessSigma);
+      steps.error_variance += square(kNlosBiasSigma);
       const double probability = -stays * std::expm1(-std::min(gap_, kLongestCounted) * rate);
       out.push_back(weigh(steps, probability, shared));
       stays -= probability;
@@ -413,9 +414,9 @@ class Correction {
     out.push_back(weigh(continues, stays, shared));
   }
 
-  // In clutter, a link that counts as clear has an excess too. It may have grown too slowly to show, and then
-  // end at once, as at a door. Steps go both ways, because drops alone would wear down the mean excess.
-  // Returns how often per second that happens, which grows with the room for obstacles on the link.
+  // In clutter, a link that counts as clear has an NLOS bias too. It may have grown too slowly to show, and
+  // then end at once, as at a door. Steps go both ways, because drops alone would wear down the mean NLOS
+  // bias. Returns how often per second that happens, which grows with the room for obstacles on the link.
   double clutter_step_rate(const Hypothesis& h) const {
     const bool has_states = state_ != kNoState && mixture_.links[number_].offset != kNoState;
     const bool is_clear = model_.can_be_blocked && !h.links[number_].is_blocked;
@@ -434,7 +435,7 @@ class Correction {
   void follow(Hypothesis& h, const Branch& b) const {
     SourceBelief& belief = h.sources[z_.source];
     LinkBelief& link = h.links[number_];
-    if (link.is_blocked && !b.is_blocked) link.test.end_excess();
+    if (link.is_blocked && !b.is_blocked) link.test.end_nlos_bias();
     if (std::isfinite(gap_) && !is_parked()) {
       belief.seconds[link.is_blocked] += std::min(gap_, kLongestCounted);
       belief.changes[link.is_blocked] += link.is_blocked != b.is_blocked;
@@ -457,7 +458,7 @@ class Correction {
       set_error(h, 1.0, square(statistics_.partial_jump_sigma_m));
     } else if (b.kind == Branch::kClutterSteps) {
       const int offset = mixture_.links[number_].offset;
-      h.gaussian.add_covariance(offset, offset, square(kExcessSigma));
+      h.gaussian.add_covariance(offset, offset, square(kNlosBiasSigma));
     } else {
       count_innovation(link, std::clamp(b.innovation / std::sqrt(b.variance), -clipping, clipping), 1.0);
     }
@@ -485,7 +486,7 @@ class Correction {
     const double* of_parent = parents_[b.parent].gain;
     for (int k = 0; k < h.gaussian.size(); ++k)
       cross[k] += k == state_ && b.kind == Branch::kBegins ? 0.0 : of_parent[k];
-    if (b.kind == Branch::kClutterSteps) cross[mixture_.links[number_].offset] += square(kExcessSigma);
+    if (b.kind == Branch::kClutterSteps) cross[mixture_.links[number_].offset] += square(kNlosBiasSigma);
     return {cross, b.innovation, b.variance};
   }
 
@@ -501,7 +502,7 @@ class Correction {
     const Parent& parent = parents_[b.parent];
     double variance = b.variance;
     variance += decay(h).run * slow_variance(*mixture_.model, h, z_.source) - b.error_variance;
-    variance += obstacles_.run * stateless_excess();
+    variance += obstacles_.run * stateless_nlos_bias();
     return {parent.gain, parent.expected.residual, std::max(variance, parent.of_poses + b.noise)};
   }
 
@@ -529,7 +530,7 @@ class Correction {
   }
 
   // Undoes the correction of the offsets and the scale of the ranges, unless `apply` has held them. The
-  // excess is not exactly proportional to the count of obstacles, so they would absorb a part of it, and
+  // NLOS bias is not exactly proportional to the count of obstacles, so they would absorb a part of it, and
   // spoil the clear links.
   void hold_range_calibration(Hypothesis& h, const KalmanUpdate& u) const {
     if (!mixture_.model->learns || mixture_.holds_offsets) return;
@@ -574,7 +575,7 @@ class Correction {
         std::min(square(b.innovation), square(statistics_.clipping_sigmas) * b.variance) - b.variance;
     if (b.is_blocked && is_parked()) return;
     belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
-    if (b.is_blocked || model_.slow == 0.0 || stateless_excess() > 0.0 || !mixture_.model->learns) return;
+    if (b.is_blocked || model_.slow == 0.0 || stateless_nlos_bias() > 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
     const double variance = state_ == kNoState ? link.variance : h.gaussian.covariance(state_, state_);

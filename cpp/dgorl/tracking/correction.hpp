@@ -22,7 +22,7 @@ struct LinkInnovation {
 // The likeliest meaning of a measurement.
 struct Verdict {
   bool is_clear = true;   // whether it came over a clear link
-  bool is_steady = true;  // whether it continued a slow error or an excess of the usual size
+  bool is_steady = true;  // whether it continued a slow error or an NLOS bias of the usual size
   LinkInnovation innovation = {};
 };
 

@@ -283,7 +283,7 @@ void Mixture::inherit(const Mixture& other, const std::vector<int>& poses_there,
   }
   for (const int there : parameters_there) parameter_states.push_back(keep(other.state_of(there)));
   for (const SourceModel& source : model->sources)
-    if (state_of(source.obstacle_excess) != kNoState) obstacle_size = other.obstacle_size;
+    if (state_of(source.obstacle_bias) != kNoState) obstacle_size = other.obstacle_size;
   for (std::size_t k = 0; k < other.links.size(); ++k) {
     TrackedLink link = other.links[k];
     for (const int end : {1, 2}) link.key[end] = poses_here[link.key[end]];

@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "dgorl/faults/link_test.hpp"
-#include "dgorl/obstacles/excess.hpp"
 #include "dgorl/obstacles/map_matching.hpp"
+#include "dgorl/obstacles/nlos_bias.hpp"
 #include "dgorl/tracking/gaussian.hpp"
 #include "dgorl/tracking/model.hpp"
 #include "dgorl/tracking/state_layout.hpp"
@@ -29,7 +29,7 @@ struct MapMatching {
 
 // What the ranges have shown about the size of the site's obstacles. See obstacles.hpp.
 struct ObstacleSize {
-  ExcessClasses classes = {};
+  NlosBiasClasses classes = {};
   // The likely size [m] and its mean square [m^2] at the last keyframe. They are zero before the first range.
   double likely = 0.0, mean_square = 0.0;
   double saturation = 0.0;  // the probability of the classes that saturate
@@ -108,11 +108,11 @@ struct TrackedLink {
   double sigma = 0.0, height = 0.0;  // of that measurement
   double length = 0.0;               // at that time [m]
   Obstacles obstacles = {};
-  double obstacle_variance = 0.0;  // of their excess [m^2]
+  double obstacle_variance = 0.0;  // of their NLOS bias [m^2]
 };
 
 // What one hypothesis knows about one link. Its error is a slow one while it is clear, and otherwise an
-// excess.
+// NLOS bias.
 struct LinkBelief {
   bool is_blocked = false;
   double error = 0.0, variance = 0.0;  // see TrackedLink::state

@@ -21,9 +21,9 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(largest_second_order_m) \
   X(blocked_noise_samples) X(noise_memory_s) X(level_memory_s) X(clipping_sigmas) X(freedom) \
   X(outlier_share) X(outlier_samples) X(outlier_scale_m) X(parked_aging) \
-  X(large_excess_share) X(large_excess_m) \
-  X(large_excess_sigma_m) X(partial_jump_share) X(partial_jump_sigma_m) \
-  X(clutter_excess) X(clutter_sigma) X(clutter_cost) X(clutter_time_s) \
+  X(large_nlos_bias_share) X(large_nlos_bias_m) \
+  X(large_nlos_bias_sigma_m) X(partial_jump_share) X(partial_jump_sigma_m) \
+  X(clutter_bias) X(clutter_sigma) X(clutter_cost) X(clutter_time_s) \
   X(uncluttered_length_m) X(clutter_steps_per_m_s) \
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
@@ -36,7 +36,7 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(large_error_sigmas) X(large_error_time_s) X(disagreement_time_s) X(longest_error_s) \
   X(recovered_error_scale) \
   X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
-  X(tag_antenna_time_s) X(tag_body_excess_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
+  X(tag_antenna_time_s) X(tag_body_bias_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on
 
 struct FilterStatistics {
@@ -81,7 +81,7 @@ struct SourceModel {
   bool starts_cluttered;     // whether an earlier track has found clutter
   double usual_slow;         // the slow variance of typical sensors, if the poses can hide a part of it
   std::optional<Site> site;  // of ranges on a site with a map
-  int obstacle_excess;  // the parameter by which the mean excess of an obstacle differs from the typical one
+  int obstacle_bias;  // the parameter by which the mean NLOS bias of an obstacle differs from the typical one
 };
 
 struct TrackerModel {

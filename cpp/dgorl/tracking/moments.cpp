@@ -12,7 +12,7 @@
 namespace dgorl {
 namespace {
 
-// No range shows the mean excess of a site's clutter. It is uncertain by this share of the typical one.
+// No range shows the mean NLOS bias of a site's clutter. It is uncertain by this share of the typical one.
 constexpr double kClutterSpread = 0.5;
 
 // A smaller team with too long ranges gives the same measurements as wheels that all report too little. No
@@ -39,7 +39,7 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
   for (int k = 0; k < mixture.size(); ++k)
     change.segment<2>(x_state(k)) = poses.mean.segment<2>(x_state(k)) - center;
   const double of_wheels = mixture.model->wrong_scale_probability * square(scales / count);
-  const double of_clutter = square(kClutterSpread * clutter_excess(*mixture.model, h));
+  const double of_clutter = square(kClutterSpread * clutter_bias(*mixture.model, h));
   poses.covariance += (of_wheels + of_clutter) * change.lazyProduct(change.transpose());
 }
 

@@ -170,7 +170,7 @@ SensorPose locate_sensor(const Mixture& mixture, const Hypothesis& h, const Sens
 
 void activate_parameters(Mixture& mixture, const Observation& z) {
   const SourceModel& source = mixture.model->sources[z.source];
-  for (const int parameter : {source.shift, source.gain, source.delay, source.obstacle_excess})
+  for (const int parameter : {source.shift, source.gain, source.delay, source.obstacle_bias})
     mixture.activate(parameter);
   for (const SensorPlace* end : {&z.a, &z.b}) {
     const TrackedMember& member = mixture.members[end->member];
@@ -196,7 +196,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   e.residual = z.value;
   Vector2 by_position;
   if (z.type == FactorType::kRange) {
-    const double scale = std::exp(clutter_excess(*mixture.model, h) - h.gaussian.value(gain));
+    const double scale = std::exp(clutter_bias(*mixture.model, h) - h.gaussian.value(gain));
     e.residual -= scale * distance;
     e.per_metre = scale;
     by_position = scale * apart / distance;

@@ -51,14 +51,14 @@ Obstacles find_obstacles(const Mixture& mixture, const Observation& z, const Sou
   return source.site->between(a, b, std::max(sigma_a, sigma_b));
 }
 
-ObstacleSize summarize(const ObstacleStatistics& statistics, const ExcessClasses& classes) {
+ObstacleSize summarize(const ObstacleStatistics& statistics, const NlosBiasClasses& classes) {
   return {classes, classes.likely_size(statistics), classes.mean_square_size(statistics),
           classes.saturation(statistics)};
 }
 
-// Returns the prior variance [m^2] of the mean excess within a class of some size [m].
+// Returns the prior variance [m^2] of the mean NLOS bias within a class of some size [m].
 double variance_within(const ObstacleStatistics& statistics, double size) {
-  return square(std::max(statistics.excess_sigma_m, statistics.excess_sigma_share * size));
+  return square(std::max(statistics.nlos_bias_sigma_m, statistics.nlos_bias_sigma_share * size));
 }
 
 ObstacleSize find_size(const Mixture& mixture, const ObstacleStatistics& statistics) {
@@ -71,12 +71,12 @@ ObstacleSize find_size(const Mixture& mixture, const ObstacleStatistics& statist
 double variance_behind(const Mixture& mixture, const SourceModel& source, const Obstacles& obstacles) {
   const ObstacleStatistics& statistics = source.site->statistics;
   const Gaussian& gaussian = mixture.best().gaussian;
-  const int state = mixture.state_of(source.obstacle_excess);
+  const int state = mixture.state_of(source.obstacle_bias);
   const double size =
-      std::max(statistics.excess_m + gaussian.value(state), find_size(mixture, statistics).likely);
+      std::max(statistics.nlos_bias_m + gaussian.value(state), find_size(mixture, statistics).likely);
   const double of_mean = state == kNoState ? 0.0 : gaussian.covariance(state, state);
   const double of_classes = obstacles.is_mapped ? variance_of_classes(mixture, statistics) : 0.0;
-  return ObstacleExcess{size, of_mean + of_classes}.variance_behind(obstacles);
+  return ObstacleBias{size, of_mean + of_classes}.variance_behind(obstacles);
 }
 
 }  // namespace
@@ -97,7 +97,7 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   out.mapped_count = out.present.is_mapped ? out.present.count : 0.0;
   const bool shows_classes = mixture.model->learns && out.mapped_count > 0.0;
   if (shows_classes) {
-    out.present.count = ExcessClasses::acting_count(out.mapped_count, mixture.obstacle_size.saturation);
+    out.present.count = NlosBiasClasses::acting_count(out.mapped_count, mixture.obstacle_size.saturation);
     out.present.spread *= out.present.count / out.mapped_count;
   }
   if (out.mapped_count > 0.0) {
@@ -118,25 +118,25 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   const double travel = moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
   out.covariance = std::exp(-travel / out.present.travel) * std::min(out.variance, out.earlier_variance);
   out.run = std::min(count_sharing(out.present, travel), statistics.longest_run);
-  out.novelty *= std::min(travel / statistics.excess_travel_m, 1.0);
+  out.novelty *= std::min(travel / statistics.nlos_bias_travel_m, 1.0);
   return out;
 }
 
-void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
-                   const Obstacles& obstacles, Expectation& expected) {
-  const int state = mixture.state_of(source.obstacle_excess);
-  expected.residual -= (source.site->statistics.excess_m + h.gaussian.value(state)) * obstacles.count;
+void expect_nlos_bias(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
+                      const Obstacles& obstacles, Expectation& expected) {
+  const int state = mixture.state_of(source.obstacle_bias);
+  expected.residual -= (source.site->statistics.nlos_bias_m + h.gaussian.value(state)) * obstacles.count;
   // A team that awaits its world pose takes the mean as given. Its errors must not correlate with that mean.
   if (obstacles.is_mapped) expected.row.add(state, obstacles.count);
 }
 
-void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
-                          const Expectation& expected, double noise) {
+void weigh_nlos_bias_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
+                             const Expectation& expected, double noise) {
   const ObstacleStatistics& statistics = source.site->statistics;
   const double of_poses = std::max(mixture.best().gaussian.variance(expected.row), 0.0);
   const double sigma = std::sqrt(noise + of_poses + expected.second_order);
-  ExcessClasses::Values densities;
-  for (int k = 0; k < ExcessClasses::kCount; ++k)
+  NlosBiasClasses::Values densities;
+  for (int k = 0; k < NlosBiasClasses::kCount; ++k)
     densities[k] = range_density(statistics, k, expected.residual, sigma, obstacles.mapped_count);
   mixture.obstacle_size.classes.weigh(statistics, densities, obstacles.novelty);
 }
@@ -147,13 +147,13 @@ double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& sta
   return std::max(size.mean_square - square(size.likely), 0.0);
 }
 
-void adopt_excess_classes(Mixture& mixture, std::size_t number) {
+void adopt_nlos_bias_classes(Mixture& mixture, std::size_t number) {
   const SourceModel& source = mixture.model->sources[number];
-  const int state = mixture.state_of(source.obstacle_excess);
+  const int state = mixture.state_of(source.obstacle_bias);
   if (!source.site || state == kNoState) return;
   const ObstacleStatistics& statistics = source.site->statistics;
   ObstacleSize& size = mixture.obstacle_size;
-  const double before = size.likely > 0.0 ? size.likely : ExcessClasses().likely_size(statistics);
+  const double before = size.likely > 0.0 ? size.likely : NlosBiasClasses().likely_size(statistics);
   size = summarize(statistics, size.classes);
   if (size.likely == before) return;
   std::vector<double> cross(mixture.best().gaussian.size());
@@ -166,21 +166,21 @@ void adopt_excess_classes(Mixture& mixture, std::size_t number) {
   }
 }
 
-void replace_excess_classes(Mixture& mixture, const ExcessClasses& classes) {
+void replace_nlos_bias_classes(Mixture& mixture, const NlosBiasClasses& classes) {
   for (std::size_t k = 0; k < mixture.model->sources.size(); ++k) {
     const SourceModel& source = mixture.model->sources[k];
     if (!source.site || !mixture.model->learns) continue;
-    mixture.activate(source.obstacle_excess);
+    mixture.activate(source.obstacle_bias);
     mixture.obstacle_size.classes = classes;
-    adopt_excess_classes(mixture, k);
+    adopt_nlos_bias_classes(mixture, k);
   }
 }
 
-void recall_excess(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance) {
+void recall_nlos_bias(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance) {
   const ObstacleStatistics& statistics = source.site->statistics;
-  const ObstacleExcess estimate{statistics.excess_m + beyond_typical, variance};
-  mixture.obstacle_size = summarize(statistics, ExcessClasses::around(statistics, estimate));
-  const int state = mixture.activate(source.obstacle_excess);
+  const ObstacleBias estimate{statistics.nlos_bias_m + beyond_typical, variance};
+  mixture.obstacle_size = summarize(statistics, NlosBiasClasses::around(statistics, estimate));
+  const int state = mixture.activate(source.obstacle_bias);
   for (Hypothesis& h : mixture.hypotheses) {
     h.gaussian.fade(state, 0.0,
                     std::min(variance, variance_within(statistics, mixture.obstacle_size.likely)));
@@ -212,8 +212,8 @@ void try_other_clutter(Mixture& mixture, std::size_t source) {
   Hypothesis* trial = begin_trial(mixture, choices, model.statistics.clutter_cost);
   if (trial == nullptr) return;
   if (choices.is_cluttered) limit_slow_error(trial->sources[source].slow, model.sources[source].least_slow);
-  const double added = clutter_excess(model, *trial) - clutter_excess(model, mixture.best());
-  // Where surveyed beacons or fixes have measured the scale, it has already absorbed the mean excess.
+  const double added = clutter_bias(model, *trial) - clutter_bias(model, mixture.best());
+  // Where surveyed beacons or fixes have measured the scale, it has already absorbed the mean NLOS bias.
   const double prior = trial->prior_of(model.parameters[model.sources[source].gain]).variance;
   const double unmeasured = std::min(trial->gaussian.covariance(scale, scale) / prior, 1.0);
   discount_ranges(trial->gaussian, scale, unmeasured * added);

@@ -1,6 +1,6 @@
 // The obstacles that the tracker expects on a link. On a site with a map, they follow obstacles/site.hpp.
-// The classes of obstacles/excess.hpp give the variance of their excess, and the prior of the state that
-// holds its mean. On any other site, the tracker can only suspect clutter.
+// The classes of obstacles/nlos_bias.hpp give the variance of their NLOS bias, and the prior of the state
+// that holds its mean. On any other site, the tracker can only suspect clutter.
 //
 // Clutter is many thin obstacles, such as rows of racks. Each adds too little to a range for its onset to
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale
@@ -22,7 +22,7 @@ struct LinkObstacles {
   Detour detour = {};
   // Whether the map has obstacles on the link, and those of this site may add more than a link's own offset.
   bool may_pass_for_offset = false;
-  // The variance [m^2] of the random part of their excess now and at the last range, and the covariance of
+  // The variance [m^2] of the random part of their NLOS bias now and at the last range, and the covariance of
   // both.
   double variance = 0.0, earlier_variance = 0.0, covariance = 0.0;
   double run = 1.0;      // how many successive ranges share that part
@@ -38,31 +38,32 @@ struct LinkObstacles {
 LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, const TrackedLink& link,
                                double moving);
 
-// Adds the mean excess of some obstacles to what a hypothesis expects of a range from a source with a site.
-void expect_excess(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
-                   const Obstacles& obstacles, Expectation& expected);
+// Adds the mean NLOS bias of some obstacles to what a hypothesis expects of a range from a source with a
+// site.
+void expect_nlos_bias(const Mixture& mixture, const Hypothesis& h, const SourceModel& source,
+                      const Obstacles& obstacles, Expectation& expected);
 
-// Weighs the classes of the excess by a range, of which the best hypothesis has `expected` no excess and no
-// error of its link. Without obstacles, it would have the variance `noise` [m^2].
-void weigh_excess_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
-                          const Expectation& expected, double noise);
+// Weighs the classes of the NLOS bias by a range, of which the best hypothesis has `expected` no NLOS bias
+// and no error of its link. Without obstacles, it would have the variance `noise` [m^2].
+void weigh_nlos_bias_classes(Mixture& mixture, const SourceModel& source, const LinkObstacles& obstacles,
+                             const Expectation& expected, double noise);
 
 // Returns the mean square size [m^2] of the classes beyond that of the likely one. It is zero where no range
 // can weigh them, because the largest ones would widen every link for good.
 double variance_of_classes(const Mixture& mixture, const ObstacleStatistics& statistics);
 
-// Exchanges the prior of the mean excess for that of its likely class. The other states follow that mean.
-void adopt_excess_classes(Mixture& mixture, std::size_t source);
+// Exchanges the prior of the mean NLOS bias for that of its likely class. The other states follow that mean.
+void adopt_nlos_bias_classes(Mixture& mixture, std::size_t source);
 
-// Takes over the classes of the excess, which other ranges of the site have weighed too.
-void replace_excess_classes(Mixture& mixture, const ExcessClasses& classes);
+// Takes over the classes of the NLOS bias, which other ranges of the site have weighed too.
+void replace_nlos_bias_classes(Mixture& mixture, const NlosBiasClasses& classes);
 
-// Starts the mean excess and its classes from an earlier estimate.
-void recall_excess(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance);
+// Starts the mean NLOS bias and its classes from an earlier estimate.
+void recall_nlos_bias(Mixture& mixture, const SourceModel& source, double beyond_typical, double variance);
 
 // Returns the mean share by which clutter lengthens the ranges under a hypothesis.
-inline double clutter_excess(const TrackerModel& model, const Hypothesis& h) {
-  return h.choices.is_cluttered ? model.statistics.clutter_excess : 0.0;
+inline double clutter_bias(const TrackerModel& model, const Hypothesis& h) {
+  return h.choices.is_cluttered ? model.statistics.clutter_bias : 0.0;
 }
 
 // Returns the variance [m^2] that it adds to the offset of a link with some length [m].

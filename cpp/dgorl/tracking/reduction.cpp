@@ -12,7 +12,7 @@ namespace {
 constexpr double kVariety = 2.0;
 constexpr double kNegligibleShare = 1e-5;
 
-// Returns whether two hypotheses block the same links, with excesses within 2 sigma, and have their
+// Returns whether two hypotheses block the same links, with NLOS biases within 2 sigma, and have their
 // calibration within 1 sigma.
 bool share_the_rest(const Mixture& mixture, const Hypothesis& one, const Hypothesis& other) {
   const auto is_near = [&](int state, double sigmas) {

@@ -15,7 +15,7 @@ void confirm_restarted(Mixture& mixture, double since);
 // What the links of a member say about its position. Times are in seconds.
 struct LinkSupport {
   double measured_at = -INFINITY;  // when it last had any measurement
-  // When a link to a surveyed beacon, and one to any other member, last fitted without an excess.
+  // When a link to a surveyed beacon, and one to any other member, last fitted without an NLOS bias.
   double anchor_at = -INFINITY, peer_at = -INFINITY;
   bool is_agreed = false;  // whether its recent links would confirm a restart
 };

@@ -83,9 +83,9 @@ void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {
   for (const Recalled& each : estimates) {
     if (mixture.state_of(each.parameter) != kNoState) continue;
     const std::vector<SourceModel>& sources = mixture.model->sources;
-    const auto has_it = [&](const SourceModel& source) { return source.obstacle_excess == each.parameter; };
+    const auto has_it = [&](const SourceModel& source) { return source.obstacle_bias == each.parameter; };
     if (const auto source = std::find_if(sources.begin(), sources.end(), has_it); source != sources.end()) {
-      recall_excess(mixture, *source, each.mean, each.variance);
+      recall_nlos_bias(mixture, *source, each.mean, each.variance);
       continue;
     }
     const int state = mixture.activate(each.parameter);

@@ -43,7 +43,7 @@ std::shared_ptr<const TrackerModel> model_of_tag(const TrackerModel& members, do
   }
   for (SourceModel& source : model.sources) {
     source.shift = kShift;
-    source.gain = source.delay = source.obstacle_excess = kNoParameter;
+    source.gain = source.delay = source.obstacle_bias = kNoParameter;
     source.site.reset();
     if (has_several_antennas && source.link_offset > 0.0) source.link_offset = members.antenna_offset;
   }

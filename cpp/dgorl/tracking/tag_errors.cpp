@@ -29,7 +29,7 @@ void Tag::branch_on_shared_error(const Sighting& sighting) {
   if (state == kNoState) return;
   const double elapsed = std::min(z.stamp - std::exchange(mixture_.links[number].stamp, z.stamp), kRecent);
   const double gap = std::clamp(z.stamp - own.stamp, 1e-3, kRecent);
-  const double walk = is_bearing ? statistics.tag_bearing_walk_rad : kExcessWalk;
+  const double walk = is_bearing ? statistics.tag_bearing_walk_rad : kNlosBiasWalk;
   const double sigma = is_bearing ? kAnyAngle : statistics.tag_body_sigma_m;
   for (std::size_t k = 0, count = mixture_.hypotheses.size(); k < count; ++k) {
     Hypothesis& h = mixture_.hypotheses[k];
@@ -48,17 +48,17 @@ void Tag::branch_on_shared_error(const Sighting& sighting) {
     Hypothesis changed = h;
     changed.weight += std::log(gap / lasts);
     if (!is_bearing && !has_error && e.residual < 0.0) {
-      // An excess that began unnoticed has ended, so the tag has been closer all along.
+      // An NLOS bias that began unnoticed has ended, so the tag has been closer all along.
       const Vector2 outward = (h.position(kTag) - sighting.sensor.position()).normalized();
       for (int i = 0; i < 2; ++i) {
-        changed.gaussian[i] -= statistics.tag_body_excess_m * outward[i];
+        changed.gaussian[i] -= statistics.tag_body_bias_m * outward[i];
         for (int j = i; j < 2; ++j)
           changed.gaussian.add_covariance(i, j, square(sigma) * outward[i] * outward[j]);
       }
     } else {
       changed.links[number].is_blocked = !has_error;
       changed.gaussian.fade(state, 0.0, has_error ? 0.0 : square(sigma));
-      if (!has_error) changed.gaussian[state] = is_bearing ? e.residual : statistics.tag_body_excess_m;
+      if (!has_error) changed.gaussian[state] = is_bearing ? e.residual : statistics.tag_body_bias_m;
     }
     mixture_.hypotheses.push_back(std::move(changed));
   }

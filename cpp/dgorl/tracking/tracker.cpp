@@ -206,7 +206,7 @@ void begin_keyframe(Track& track, const Component& component, std::int64_t keyfr
   for (std::size_t k = 0; k < component.sources.size(); ++k) {
     if (component.sources[k].type != FactorType::kRange) continue;
     widen_offsets(mixture, k);
-    adopt_excess_classes(mixture, k);
+    adopt_nlos_bias_classes(mixture, k);
     if (is_driving && questions_clutter(mixture, keyframe)) try_other_clutter(mixture, k);
   }
   split_wide_hypotheses(mixture, speeds, time_of(keyframe));
@@ -275,10 +275,10 @@ void add_kidnappings(const Track& track, Poses& poses) {
   for (std::size_t k = 0; k < mixture.links.size(); ++k) {
     const TrackedLink& link = mixture.links[k];
     if (link.sigma == 0.0 || track.stamp - link.stamp > kMeasuredWithin) continue;
-    const double excess = link.state == kNoState ? h.links[k].error : h.gaussian[link.state];
+    const double nlos_bias = link.state == kNoState ? h.links[k].error : h.gaussian[link.state];
     for (const std::int64_t end : {link.key[1], link.key[2]}) {
       is_confirmed[end] |= !h.links[k].is_blocked;
-      largest[end] = std::max(largest[end], excess);
+      largest[end] = std::max(largest[end], nlos_bias);
     }
   }
   for (int k = 0; k < mixture.size(); ++k) {

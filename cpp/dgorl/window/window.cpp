@@ -282,8 +282,8 @@ Measurements Window::read(std::size_t number) const {
   return out;
 }
 
-// Subtracts the expected excess from each range. A graph has no states for the rest of the excess, so its
-// variance counts once for each range that shares it.
+// Subtracts the expected NLOS bias from each range. A graph has no states for the rest of the NLOS bias, so
+// its variance counts once for each range that shares it.
 void Window::discount_obstacles(const Source& source, Measurements& ranges) const {
   const KnownSite& site = *component->site;
   const auto locate = [&](const Ends& ends, std::size_t k) {
@@ -302,8 +302,8 @@ void Window::discount_obstacles(const Source& source, Measurements& ranges) cons
     const double gap = ranges.stamp[k] - std::exchange(last_stamp, ranges.stamp[k]);
     const double speed = ranges.a.twist[k].head<2>().norm() + ranges.b.twist[k].head<2>().norm();
     const double run = std::min(count_sharing(obstacles, speed * gap), longest_run);
-    const double sigma = std::sqrt(run * site.excess.variance_behind(obstacles));
-    ranges.value[k] -= site.excess.mean * obstacles.count / source.unit;
+    const double sigma = std::sqrt(run * site.nlos_bias.variance_behind(obstacles));
+    ranges.value[k] -= site.nlos_bias.mean * obstacles.count / source.unit;
     ranges.sigma[k] = std::hypot(ranges.sigma[k], sigma / source.unit);
   }
 }

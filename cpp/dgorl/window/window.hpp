@@ -92,7 +92,7 @@ struct Fix {
 // What a factor graph knows about the obstacles.
 struct KnownSite {
   Site model;
-  ObstacleExcess excess;
+  ObstacleBias nlos_bias;
   bool is_located;  // whether the members' poses are estimates in the world frame, and not mere guesses
 };
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.links import describe_left_out, describe_outlier_links
-from dgorl.evaluation.obstacles import describe_excess
+from dgorl.evaluation.obstacles import describe_nlos_bias
 from dgorl.evaluation.sensors import CALIBRATE, describe_odometry, describe_unexpected_noise
 from dgorl.evaluation.summary_findings import find_incidents, read_findings
 from dgorl.evaluation.world_scores import has_measured_world
@@ -41,7 +41,7 @@ def list_observations(summary: Mapping[str, Any]) -> Iterator[str]:
     yield from describe_left_out(summary.get("links", ()), BlockedRanges.from_summary(summary))
     if is_explained(summary):
         return
-    yield from describe_excess(summary.get("calibration", ()))
+    yield from describe_nlos_bias(summary.get("calibration", ()))
     if not _has_wrong_scale(summary):
         yield from describe_odometry(summary.get("odometry", {}))
         if has_gone_well(summary):

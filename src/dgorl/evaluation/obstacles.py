@@ -1,4 +1,4 @@
-"""What a run shows about the site's obstacles: the links that its map blocks, and the learned excess."""
+"""What a run shows about the site's obstacles: the links that its map blocks, and the learned NLOS bias."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.evaluation.records import Records
 from dgorl.measurements import WORLD
 from dgorl.occupancy.grid import OccupancyMap
@@ -38,10 +38,10 @@ def _find_world_positions(records: Records, stamp: float) -> dict[str, Array]:
     return positions
 
 
-def describe_excess(calibration: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """Yield a sentence on the excess of an obstacle, if it is among the rows of a summary's calibration."""
+def describe_nlos_bias(calibration: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    """Yield a sentence on the NLOS bias of an obstacle, if it is among the rows of a summary's calibration."""
     for row in calibration:
-        if row["parameter"] == EXCESS.name:
+        if row["parameter"] == OBSTACLE_BIAS.name:
             amount = f"{max(row['value'], 0.0):.2f} ± {max(row['sigma'], 0.01):.2f} m"
             remark = "" if row["released"] else " That value is rough, and improves with further travel."
             yield f"An obstacle lengthens a range by {amount} on average.{remark}"

@@ -23,20 +23,20 @@ class _Doubts(NamedTuple):
     longer_ranges: float
     without_ranges: float
     """The RMS error of the distances of such poses, as a share of the distance. It applies if no range can show it."""
-    unnoticed_excess_m: float
-    """The variance per meter from an excess that the pose has absorbed. A longer link meets more obstacles.
+    unnoticed_bias_m: float
+    """The variance per meter from an NLOS bias that the pose has absorbed. A longer link meets more obstacles.
 
     It is fitted by maximum likelihood to the links that were over 0.5 m too long, in 50 simulated teams among racks and
-    36 teams with real radios. Such an excess lasts, so an average with clear links would not cover it.
+    36 teams with real radios. Such an NLOS bias lasts, so an average with clear links would not cover it.
     """
 
 
 # A located pose was too far in only two updates, so its first value is chosen. The zeros are negligible.
 _OF_LOCATED = _Doubts(
-    shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0, unnoticed_excess_m=0.02
+    shorter_ranges=0.5, within_bounds=0.0, longer_ranges=0.16, without_ranges=0.0, unnoticed_bias_m=0.02
 )
 _OF_OTHERS = _Doubts(
-    shorter_ranges=0.9, within_bounds=0.04, longer_ranges=0.67, without_ranges=0.14, unnoticed_excess_m=0.04
+    shorter_ranges=0.9, within_bounds=0.04, longer_ranges=0.67, without_ranges=0.14, unnoticed_bias_m=0.04
 )
 
 
@@ -82,7 +82,7 @@ def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is
     lengthens a range but never shortens it. Ranges that are too short for the pose therefore replace its distance,
     whereas longer ones only widen its standard deviation.
 
-    Ranges that agree may have misled a robot's pose, because the search recognizes an excess by its start. A tag is
+    Ranges that agree may have misled a robot's pose, because the search recognizes an NLOS bias by its start. A tag is
     not found by the search, and its hypotheses include blocked links.
     """
     distance, sigma, bearing, bearing_sigma = polar
@@ -94,7 +94,7 @@ def check_against_ranges(polar: Polar, bounds: tuple[float, float] | None, *, is
     shortest, longest = bounds
     measured = (shortest + longest) / 2
     gap = distance - measured
-    unnoticed = 0.0 if is_tag else doubts.unnoticed_excess_m * min(distance, measured)
+    unnoticed = 0.0 if is_tag else doubts.unnoticed_bias_m * min(distance, measured)
     if distance <= longest:
         doubt = doubts.longer_ranges if distance < shortest else doubts.within_bounds
         return Polar(distance, sqrt(sigma**2 + doubt * gap**2 + unnoticed), bearing, bearing_sigma)

@@ -19,7 +19,7 @@ PANELS: Mapping[str, tuple[str, str, float | None]] = {
     "range_bias": ("range bias", "reported − true [m]", 0.0),
     "range_scale": ("range scale", "true / reported", 1.0),
     "range_delay": ("range delay", "[s]", 0.0),
-    "obstacle_excess": ("excess of an obstacle", "added to a range [m]", None),
+    "obstacle_excess": ("NLOS bias of an obstacle", "added to a range [m]", None),
     "speed_scale": ("speed scale", "true / reported", 1.0),
     "turn_scale": ("turn-rate scale, driving", "true / reported", 1.0),
     "spot_turn_scale": ("turn-rate scale, in place", "true / reported", 1.0),

@@ -22,7 +22,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.links import SHORTEST_RANGE_M
 from dgorl.simulation.odometry import OdometrySensor
-from dgorl.simulation.people import Person, Walker, body_excess
+from dgorl.simulation.people import Person, Walker, body_bias
 
 Controller = Callable[[Estimate], Sequence[float]]
 """A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given."""
@@ -184,8 +184,8 @@ class SimulatedRobots:
                 antennas_of(self._loop.configuration, tag)[""][2] if tag in self._loop.configuration.antennas else 0
             )
             for own, here in antennas[robot] if now <= person.silent_after else ():
-                excess = 0.0 if person.on_helmet else float(body_excess(pose, np.array(here[:2]), random))
-                distance = dist(here, (*pose[:2], height)) + excess + random.normal(0.0, sigma)
+                nlos_bias = 0.0 if person.on_helmet else float(body_bias(pose, np.array(here[:2]), random))
+                distance = dist(here, (*pose[:2], height)) + nlos_bias + random.normal(0.0, sigma)
                 yield Range(robot, tag, now, max(distance, SHORTEST_RANGE_M), sigma, None, own)
 
     def _feasible(self, robot: str, v: float, omega: float) -> tuple[float, float]:

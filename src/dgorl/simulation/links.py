@@ -18,9 +18,9 @@ SHORTEST_RANGE_M = 0.01
 BURST_SHAPE = 4.0
 """Shape of the gamma distribution of an NLOS burst's error. Its standard deviation is half of its mean."""
 RACK_SCATTER = 0.1
-"""Relative standard deviation of a rack's excess range from one measurement to the next, which multipath causes."""
+"""Relative standard deviation of a rack's NLOS bias from one measurement to the next, which multipath causes."""
 RACK_SPREAD_TRAVEL_M = 1.0
-"""The excess behind real obstacles decorrelates within this much travel of a link's ends."""
+"""The NLOS bias behind real obstacles decorrelates within this much travel of a link's ends."""
 MULTIPATH_SIGMA_M = 0.07
 MULTIPATH_TIME_S = 0.9
 """Recorded errors are smooth. Their correlation after a time t is about (1 + t/τ) exp(−t/τ), with this τ."""
@@ -133,18 +133,18 @@ def reach(scenario: Scenario, ends: Array) -> Array:
 
 
 def nlos_errors(scenario: Scenario, pair: str, ends: Array) -> tuple[Array, Array]:
-    """Return the excess range in meters and the attenuation in dB at each step. Both are zero in line of sight.
+    """Return the NLOS bias in meters and the attenuation in dB at each step. Both are zero in line of sight.
 
     ``ends`` (T, 2, 3) holds the positions of both devices at each step, in meters.
     """
-    excess, attenuation = _random_nlos_errors(scenario, pair, len(ends))
+    nlos_bias, attenuation = _random_nlos_errors(scenario, pair, len(ends))
     racks = obstruction(scenario, ends[:, :, :2])
     scatter = _rack_scatter(scenario, pair, ends, racks)
-    return excess + scenario.rack_excess * racks * scatter, attenuation + RSSI_LOSS_DB * racks
+    return nlos_bias + scenario.rack_excess * racks * scatter, attenuation + RSSI_LOSS_DB * racks
 
 
 def _rack_scatter(scenario: Scenario, pair: str, ends: Array, racks: Array) -> Array:
-    """Return the log-normal factor (T,) on the mean excess of a link that crosses some number of ``racks`` (T,)."""
+    """Return the log-normal factor (T,) on the mean NLOS bias of a link that crosses some number of ``racks`` (T,)."""
     random = scenario.generator(f"rack scatter {pair}")
     if scenario.rack_spread:
         # The variances of several racks add up, so their relative spread shrinks.
@@ -168,6 +168,6 @@ def _random_nlos_errors(scenario: Scenario, pair: str, count: int) -> tuple[Arra
         strength = np.concatenate([[0.0], random.gamma(BURST_SHAPE, 1.0 / BURST_SHAPE, bursts.max())])[bursts]
         return scenario.nlos_excess * strength, RSSI_LOSS_DB * strength
     is_blocked = random.uniform(size=count) < scenario.nlos
-    excess = scenario.generator(f"excess {pair}").exponential(scenario.nlos_excess, count)
+    nlos_bias = scenario.generator(f"excess {pair}").exponential(scenario.nlos_excess, count)
     attenuation = scenario.generator(f"loss {pair}").exponential(RSSI_LOSS_DB, count)
-    return excess * is_blocked, attenuation * is_blocked
+    return nlos_bias * is_blocked, attenuation * is_blocked

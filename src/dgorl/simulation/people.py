@@ -16,7 +16,7 @@ TURN_RATE, RESPONSE_TIME_S, ARRIVED_M = 2.0, 0.5, 0.5
 LONGEST_STEP_S, MOST_STEPS = 0.1, 100
 BODY_COSINE = -0.8
 """The body covers the directions whose angle from straight ahead has a smaller cosine, which are 74° in all."""
-BODY_EXCESS_M, BODY_SCATTER_M = 0.6, 0.15
+BODY_BIAS_M, BODY_SCATTER_M = 0.6, 0.15
 """The mean and the standard deviation of the amount by which the body lengthens a range."""
 ROAMING_M = 5.0
 """The standard deviation of a wandering person's waypoints around a robot."""
@@ -92,8 +92,8 @@ def wander(robots: Array, period: float, speed: float, random: np.random.Generat
     return np.array(poses)
 
 
-def body_excess(person: Array, antenna: Array, random: np.random.Generator) -> Array:
+def body_bias(person: Array, antenna: Array, random: np.random.Generator) -> Array:
     """Return by how many meters the body lengthens the ranges from poses (..., 3) to antennas at positions (..., 2)."""
     apart = antenna - person[..., :2]
     is_behind = np.cos(np.arctan2(apart[..., 1], apart[..., 0]) - person[..., 2]) < BODY_COSINE
-    return np.asarray(is_behind * random.normal(BODY_EXCESS_M, BODY_SCATTER_M, is_behind.shape))
+    return np.asarray(is_behind * random.normal(BODY_BIAS_M, BODY_SCATTER_M, is_behind.shape))

@@ -219,7 +219,7 @@ class Scenario:
     rack_reach: float = 1.0
     """Factor on the reach of ranges and RSSI for each rack that a link crosses, from 0 to 1."""
     range_slow_distance: float = 0.0
-    """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's excess."""
+    """Correlation distance of the slow range error, in meters. If set, only motion changes it and a rack's bias."""
     fixes: tuple[Literal["docks", "map", "lost", "gnss", "consumer_gnss"], ...] = ()
     """Sources of fixes: docks at the initial positions, a map on r1, one on which r1 is lost at times, or GNSS.
 
@@ -230,7 +230,7 @@ class Scenario:
     multipath: bool = False
     """Add slow range errors that are as large and as correlated as those of recorded UWB radios."""
     rack_spread: float = 0.0
-    """Standard deviation of a rack's excess from place to place, in meters. Measured racks have 0.4 around 0.24."""
+    """Standard deviation of a rack's NLOS bias from place to place, in meters. Measured racks have 0.4 around 0.24."""
     declare_map: bool = False
     """Whether the log gives the estimator the occupancy map of its racks, as the setting `site_map`."""
     floor: str | None = None

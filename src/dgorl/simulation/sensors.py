@@ -12,7 +12,7 @@ from dgorl.measurements import Bearing, Range, RelativePose, Rssi, Scalar
 from dgorl.se2 import Array, wrap
 from dgorl.simulation.floors.walls import Walls
 from dgorl.simulation.links import SHORTEST_RANGE_M, nlos_errors, range_bias, range_noise, reach, rssi
-from dgorl.simulation.people import body_excess
+from dgorl.simulation.people import body_bias
 from dgorl.simulation.scenario import Scenario
 
 
@@ -31,11 +31,11 @@ def scalar_measurements(
     in_range = np.flatnonzero(distance <= scenario.comm_range)
     if not len(in_range):  # This is true for most pairs of a large team.
         return
-    excess, attenuation = nlos_errors(scenario, pair, ends)
+    nlos_bias, attenuation = nlos_errors(scenario, pair, ends)
     reaches = reach(scenario, ends)
     if walls is not None:
         behind = walls.obstruct(poses[in_range, 0, :2], poses[in_range, 1, :2])
-        excess[in_range] += behind.excess_m
+        nlos_bias[in_range] += behind.nlos_bias_m
         attenuation[in_range] += behind.loss_db
         reaches[in_range] = behind.shorten(scenario.comm_range)
     in_reach = np.flatnonzero(distance <= reaches)
@@ -45,7 +45,7 @@ def scalar_measurements(
             yield Rssi(a, b, float(stamps[k]), float(dbm[k, 0]))
             yield Rssi(b, a, float(stamps[k]), float(dbm[k, 1]))
     if "range" in scenario.sensors:
-        offset = excess + range_bias(scenario, a, b)
+        offset = nlos_bias + range_bias(scenario, a, b)
         noise = range_noise(scenario, pair, ends)
         ranges = np.maximum(distance + noise + offset, SHORTEST_RANGE_M)
         for k in in_reach if not scenario.mounts else ():
@@ -78,8 +78,10 @@ def tag_ranges(
     for name, mount in (scenario.mounts or {"": (0.0, 0.0)}).items():
         antenna, link = se2.transform(poses, mount), f"{pair} {name}"
         distance = np.hypot(np.hypot(*(positions - antenna).T), heights)
-        excess = body_excess(person[:, 1:], antenna, scenario.generator(f"body {link}"))
-        ranges = np.maximum(distance + offset + excess + range_noise(scenario, link, ends), SHORTEST_RANGE_M).tolist()
+        nlos_bias = body_bias(person[:, 1:], antenna, scenario.generator(f"body {link}"))
+        ranges = np.maximum(
+            distance + offset + nlos_bias + range_noise(scenario, link, ends), SHORTEST_RANGE_M
+        ).tolist()
         for k in np.flatnonzero(distance <= reach(scenario, ends)):
             yield Range(robot, tag, stamps[k], ranges[k], scenario.range_sigma, None, name or None)
 

@@ -20,7 +20,7 @@ from dgorl.estimator.optimization.calibration.priors import Provenance
 from dgorl.estimator.optimization.calibration.tuning import CALIBRATION
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.sensors.models import Calibration, ParameterEvidence, Sensors, Source
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.runtime.blas import one_blas_thread
@@ -119,8 +119,8 @@ def _calibrate(solutions: Sequence[Solution], priors: Priors) -> Calibration | N
         known.append(evidence)
     if not known:
         return None
-    if EXCESS in replay.parameters:  # A graph cannot tell the mean excess from its random part.
-        held.append(EXCESS)
+    if OBSTACLE_BIAS in replay.parameters:  # A graph cannot tell the mean NLOS bias from its random part.
+        held.append(OBSTACLE_BIAS)
     # The tracker models the slow errors of a link, so a pair keeps the offset of the replay.
     found = estimate_parameters(known, priors.configuration, priors.provenance)
     return replay.marginal(sorted(set(held))).completed_by(found)

@@ -44,12 +44,14 @@ def test_a_right_solution_stands_and_a_misplaced_robot_is_found():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("initial", "excess"), [("known", 0.0), ("known", 2.0), ("unknown", 0.0)])
-def test_a_search_calls_for_verifications_but_a_blocked_link_of_confirmed_robots_does_not(monkeypatch, initial, excess):
+@pytest.mark.parametrize(("initial", "nlos_bias"), [("known", 0.0), ("known", 2.0), ("unknown", 0.0)])
+def test_a_search_calls_for_verifications_but_a_blocked_link_of_confirmed_robots_does_not(
+    monkeypatch, initial, nlos_bias
+):
     """Among racks, a wrong arrangement often fits the last seconds better, so blocked ranges must not be a doubt."""
     log = simulate(Scenario(robots=4, area=15.0, steps=380, sensors=("range",), odometry_noise=0.3, seed=3))
     blocked = [m for m in log.measurements if isinstance(m, Range) and 80 < m.stamp < 83 and m.peer == "r2"]
-    changed = (replace(m, range=m.range + excess) if m in blocked else m for m in log.measurements)
+    changed = (replace(m, range=m.range + nlos_bias) if m in blocked else m for m in log.measurements)
     stamps = []
     monkeypatch.setattr(verify_step, "verify", lambda step, *_, **__: stamps.append(step.now))
     list(replay(replace(log, measurements=tuple(changed)), log.settings({"period": 5.0}), initial=initial, egos=["r1"]))

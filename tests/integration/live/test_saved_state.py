@@ -274,7 +274,7 @@ def test_the_world_follows_a_new_survey_of_the_docks(tmp_path, history):
     assert_repeatable(lab, "r1")
 
 
-def test_a_journal_holds_each_site_map_and_the_excess_that_was_learned_on_it(tmp_path):
+def test_a_journal_holds_each_site_map_and_the_nlos_bias_that_was_learned_on_it(tmp_path):
     lab = parked_lab(tmp_path)
     write_map(map_of((3, 0, 4, 8)), tmp_path)
     reload(lab, {"site_map": tmp_path / MAP_FILE})

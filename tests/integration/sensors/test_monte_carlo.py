@@ -41,8 +41,8 @@ def corridors(*routes, origin=(0.0, 0.0, 0.0)):
     return OccupancyMap.from_cells(cells, CELL_M, origin)
 
 
-def drive(route, site_map, excess_m=None):
-    """Return the log of r2 on a route in the grid's frame. It measures ranges to r1 only if they have an excess."""
+def drive(route, site_map, nlos_bias_m=None):
+    """Return the log of r2 on a route in the grid's frame. It measures ranges to r1 only if they have an NLOS bias."""
     twists = []
     heading = 0.0
     for a, b in pairwise(route):
@@ -57,8 +57,8 @@ def drive(route, site_map, excess_m=None):
         span = k * STEP_S, (k + 1) * STEP_S
         poses.append(se2.compose(poses[-1], se2.arc((speed, 0.0, rate), STEP_S)))
         measurements += [Odometry("r1", *span, 0.0, 0.0), Odometry("r2", *span, speed, rate)]
-        if excess_m is not None:
-            measurements.append(Range("r2", "r1", span[1], dist(poses[-1][:2], parked[:2]) + excess_m, 0.1))
+        if nlos_bias_m is not None:
+            measurements.append(Range("r2", "r1", span[1], dist(poses[-1][:2], parked[:2]) + nlos_bias_m, 0.1))
     truth = {"r2": np.column_stack([STEP_S * np.arange(len(poses)), poses])}
     settings = {"site_map": site_map, "period": 1.0, "odometry": {"default": "gyro_aided"}}
     return Log(Path("corridors"), ("r1", "r2"), in_order(measurements), truth, {}, settings, {})
@@ -102,7 +102,7 @@ def test_a_path_that_fits_twice_gives_two_candidates_and_no_pose():
 
 @pytest.mark.parametrize("route", [ROUTE, TWIN])
 def test_a_range_through_a_heavy_wall_chooses_between_them(route):
-    assert_is_found(drive(route, corridors(ROUTE, TWIN), excess_m=1.0))
+    assert_is_found(drive(route, corridors(ROUTE, TWIN), nlos_bias_m=1.0))
 
 
 def test_a_path_that_fits_nowhere_gives_no_pose():
@@ -190,19 +190,19 @@ def judge(log, now, pose, *, waited_s=0.0):
 
 
 def test_even_the_true_pose_waits_while_the_path_is_short():
-    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
+    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
 
 
 def test_the_wait_for_a_longer_path_ends():
-    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0), waited_s=31.0) == []
+    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0), 5.0, (4.5, 2.0, 0.0), waited_s=31.0) == []
 
 
 def test_a_short_path_does_not_wait_in_an_empty_hall():
     hall = OccupancyMap.from_cells(np.full((200, 800), FREE, np.uint8), CELL_M, (0.0, 0.0, 0.0))
-    assert judge(drive(ROUTE, hall, excess_m=0.0), 5.0, (4.5, 2.0, 0.0)) == []
+    assert judge(drive(ROUTE, hall, nlos_bias_m=0.0), 5.0, (4.5, 2.0, 0.0)) == []
 
 
 def test_a_short_path_does_not_wait_if_bearings_locate_the_robot():
-    log = drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0)
+    log = drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0)
     bearings = [Bearing("r1", "r2", t, atan2(-7.0, 0.5 * t), 0.03) for t in (1.0, 2.0, 3.0, 4.0)]
     assert judge(replace(log, measurements=in_order([*log.measurements, *bearings])), 5.0, (4.5, 2.0, 0.0)) == []

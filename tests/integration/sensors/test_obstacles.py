@@ -13,7 +13,7 @@ import pytest
 import dgorl
 from dgorl import Log, Odometry, Range
 from dgorl.estimator.events import EventKind
-from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
+from dgorl.evaluation.obstacles import describe_nlos_bias, find_mapped_links
 from dgorl.evaluation.outages import describe_misplaced_map
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.sensors import as_rows
@@ -28,7 +28,7 @@ RADIUS = 1.5
 
 
 @cache
-def rooms(robots, excess, seconds=40, has_anchors=False):
+def rooms(robots, nlos_bias, seconds=40, has_anchors=False):
     """Return a log without noise. The robots take the three rooms in turn."""
     rates = {f"r{k + 1}": 0.3 + 0.07 * (k % 5) for k in range(robots)}
     stamps = np.arange(0.0, seconds + 0.1, 0.5).tolist()
@@ -44,7 +44,7 @@ def rooms(robots, excess, seconds=40, has_anchors=False):
     for a, b in (pair for pair in combinations(paths, 2) if pair[1] in rates):
         for t, p, q in list(zip(stamps, paths[a], paths[b], strict=True))[1:]:
             walls = abs(p.real // 7 - q.real // 7)
-            measurements.append(Range(b, a, t, abs(p - q) + excess * walls, 0.05))
+            measurements.append(Range(b, a, t, abs(p - q) + nlos_bias * walls, 0.05))
     starts = {name: Start(0.0, tuple(rows[0, 1:].tolist())) for name, rows in truth.items()}
     settings = {"site_map": MAP, "period": 5.0, "beacons": {name: [at.real, at.imag] for name, at in anchors.items()}}
     return Log(Path("rooms"), tuple(rates), in_order(measurements), truth, starts, settings, {})
@@ -59,7 +59,7 @@ def last_team_pose(log, **settings):
     return last.estimates["r1"].team_pose
 
 
-def learned_excess(records):
+def learned_nlos_bias(records):
     return next((each.value for each in records.calibrations[-1].parameters if each.name == "obstacle_excess"), None)
 
 
@@ -68,21 +68,21 @@ def distance_error(records):
     return max(abs(np.hypot(*each.pose[-1, :2]) - np.hypot(*each.truth[-1, :2])) for each in records.between_robots())
 
 
-@pytest.mark.parametrize("excess", [0.0, 0.3])
+@pytest.mark.parametrize("nlos_bias", [0.0, 0.3])
 @pytest.mark.parametrize("robots", [4, *(pytest.param(each, marks=pytest.mark.long) for each in (10, 14, 26))])
-def test_a_team_of_any_size_learns_the_excess_of_a_wall(robots, excess):
-    records = replay(rooms(robots, excess))
-    assert learned_excess(records) == pytest.approx(excess, abs=0.06)
+def test_a_team_of_any_size_learns_the_nlos_bias_of_a_wall(robots, nlos_bias):
+    records = replay(rooms(robots, nlos_bias))
+    assert learned_nlos_bias(records) == pytest.approx(nlos_bias, abs=0.06)
     assert distance_error(records) < 0.15
 
 
-def test_ranges_to_anchors_show_the_excess():
-    assert learned_excess(replay(rooms(1, 0.3, 80, has_anchors=True))) == pytest.approx(0.3, abs=0.06)
+def test_ranges_to_anchors_show_the_nlos_bias():
+    assert learned_nlos_bias(replay(rooms(1, 0.3, 80, has_anchors=True))) == pytest.approx(0.3, abs=0.06)
 
 
-def test_masonry_is_learned_as_an_excess_and_not_as_an_offset():
+def test_masonry_is_learned_as_an_nlos_bias_and_not_as_an_offset():
     records = replay(rooms(1, 0.9, 80, has_anchors=True))
-    assert learned_excess(records) == pytest.approx(0.9, abs=0.15)
+    assert learned_nlos_bias(records) == pytest.approx(0.9, abs=0.15)
     assert max(abs(each.value) for each in records.calibrations[-1].parameters if each.name == "range_bias") < 0.15
 
 
@@ -140,27 +140,27 @@ def test_a_team_pose_among_anchors_does_not_depend_on_the_origin_of_the_map():
 
 
 def test_only_a_site_with_a_map_has_the_parameter():
-    assert learned_excess(replay(rooms(4, 0.3), site_map=None)) is None
+    assert learned_nlos_bias(replay(rooms(4, 0.3), site_map=None)) is None
 
 
 @pytest.mark.long
-def test_a_team_without_a_world_pose_is_located_and_keeps_the_typical_excess():
+def test_a_team_without_a_world_pose_is_located_and_keeps_the_typical_nlos_bias():
     log = rooms(4, 0.2, 60)
     records = collect(dgorl.localize(log, initial="unknown", egos=["r1"]), log.truth)
     assert all(pair.located[-1] for pair in records.between_robots())
-    assert learned_excess(records) == pytest.approx(0.2)
+    assert learned_nlos_bias(records) == pytest.approx(0.2)
 
 
 @pytest.mark.parametrize("settings", [{"optimize": "every_update"}, {"calibration": False}, {"calibration": "priors"}])
-def test_every_mode_subtracts_the_typical_excess(settings):
+def test_every_mode_subtracts_the_typical_nlos_bias(settings):
     assert distance_error(replay(rooms(4, 0.2), **settings)) < 0.05
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("excess", [0.0, 0.3])
-def test_smoothing_uses_the_learned_excess(excess):
-    records = replay(rooms(4, excess), dgorl.smooth)
-    assert learned_excess(records) == pytest.approx(excess, abs=0.06)
+@pytest.mark.parametrize("nlos_bias", [0.0, 0.3])
+def test_smoothing_uses_the_learned_nlos_bias(nlos_bias):
+    records = replay(rooms(4, nlos_bias), dgorl.smooth)
+    assert learned_nlos_bias(records) == pytest.approx(nlos_bias, abs=0.06)
     assert distance_error(records) < 0.15
 
 
@@ -169,14 +169,14 @@ def test_the_update_period_does_not_change_the_estimate():
     np.testing.assert_array_equal(rare.pose[-1], frequent.pose[-1])
 
 
-def test_results_name_the_blocked_links_and_the_excess():
+def test_results_name_the_blocked_links_and_the_nlos_bias():
     records = replay(rooms(4, 0.2))
     *_, blocked = find_mapped_links(records, MAP)
     assert set(combinations(("r1", "r2", "r3", "r4"), 2)) - blocked == {("r1", "r4")}
-    (sentence,) = describe_excess(as_rows(records.calibrations[-1]))
+    (sentence,) = describe_nlos_bias(as_rows(records.calibrations[-1]))
     # The classes weigh the scatter too, so the estimate leaves its prior even if that is right.
-    assert learned_excess(records) == pytest.approx(0.2, abs=0.06)
-    assert f"lengthens a range by {learned_excess(records):.2f} ±" in sentence
+    assert learned_nlos_bias(records) == pytest.approx(0.2, abs=0.06)
+    assert f"lengthens a range by {learned_nlos_bias(records):.2f} ±" in sentence
 
 
 def test_a_map_without_free_space_under_the_robots_is_reported():

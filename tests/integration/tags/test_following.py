@@ -76,7 +76,7 @@ def test_a_body_that_lengthens_all_ranges_neither_moves_the_person_nor_is_called
     assert np.median(np.abs(pair.polar[:, 0] - np.hypot(*pair.truth[:, :2].T))[is_blocked]) < 0.3
 
 
-def test_the_end_of_an_excess_that_was_there_from_the_start_does_not_turn_the_person():
+def test_the_end_of_an_nlos_bias_that_was_there_from_the_start_does_not_turn_the_person():
     for seed in range(3):
         pair = track(cart_log(lambda t: (3.0, 0.0), 16.0, error=lambda _, t: 0.6 * (t < 10), seed=seed))
         assert pair.located[pair.t > 10.5].all()

@@ -36,7 +36,7 @@ from dgorl.live.transport.faults import Faults
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Movement, Start, known_at, start_priors
 from dgorl.sensing.kinds import robots_of
-from dgorl.simulation.people import body_excess
+from dgorl.simulation.people import body_bias
 from tests.support.bags.team import COUNT, UWB, odometry, record, write
 from tests.support.live.virtual_team import VirtualTeam
 
@@ -235,7 +235,7 @@ def test_a_tag_has_no_localizer():
 
 def test_a_body_lengthens_only_the_ranges_behind_it():
     antennas = np.array([[-3.0, 0.5], [3.0, 0.0], [0.0, 3.0]])
-    behind, ahead, beside = body_excess(np.zeros(3), antennas, np.random.default_rng(0))
+    behind, ahead, beside = body_bias(np.zeros(3), antennas, np.random.default_rng(0))
     assert (0.2 < behind < 1.0, ahead, beside) == (True, 0.0, 0.0)
 
 

@@ -18,7 +18,7 @@ PARTITION = [(7.9, 0.0, 8.1, 1.9), (7.9, 3.1, 8.1, 6.9), (7.9, 8.1, 8.1, 10.0)]
 RACKS = [(3.5, 4.6, 6.0, 5.4), (10.0, 3.6, 12.5, 4.2), (10.0, 5.8, 12.5, 6.4)]
 BOXES = np.array([*OUTER_WALLS, *PARTITION, *RACKS])
 """The lower left and the upper right corner of each obstacle, in meters."""
-EXCESS_M = np.linspace(0.1, 0.3, len(BOXES))
+NLOS_BIAS_M = np.linspace(0.1, 0.3, len(BOXES))
 """Each obstacle lengthens the ranges through it by another amount."""
 ANCHORS = {"a1": [0.6, 0.6], "a2": [15.4, 0.6], "a3": [9.0, 9.4]}
 STATIONS = [(2.0, 2.0), (6.0, 1.5), (11.0, 1.5), (14.3, 4.5), (11.0, 8.5), (5.5, 8.5), (1.8, 7.0)]
@@ -32,9 +32,9 @@ def measure_clearances(points: Array) -> Array:
 
 
 def measure_path(start: Sequence[float], end: Sequence[float]) -> float:
-    """Return the range between two positions in meters, with the excess of the obstacles and without noise."""
+    """Return the range between two positions in meters, with the NLOS bias of the obstacles and without noise."""
     is_crossed = (measure_clearances(np.linspace(start, end, 200)) == 0).any(axis=0)
-    return dist(start, end) + float(EXCESS_M[is_crossed].sum())
+    return dist(start, end) + float(NLOS_BIAS_M[is_crossed].sum())
 
 
 def save_map(folder: Path) -> str:

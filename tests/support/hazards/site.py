@@ -76,7 +76,7 @@ class Site:
         first, second = (np.array([ends[name] for name in names]) for names in zip(*pairs, strict=True))
         obstruction = self._walls.obstruct(first, second)
         lengths = np.hypot(*(first - second).T)
-        measured = lengths + obstruction.excess_m + self._noise.normal(0.0, RANGE_SIGMA_M, len(pairs))
+        measured = lengths + obstruction.nlos_bias_m + self._noise.normal(0.0, RANGE_SIGMA_M, len(pairs))
         for k in np.flatnonzero(lengths <= obstruction.shorten(REACH_M)):
             robot, peer = pairs[k]
             self.robots[robot].feed("range", peer=peer, range=max(float(measured[k]), 0.05), sigma=0.1)

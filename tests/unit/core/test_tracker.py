@@ -91,7 +91,7 @@ def test_a_large_innovation_widens_the_noise_of_its_update(sigmas, widening):
 
 def test_clutter_shortens_a_distance_and_widens_it_in_proportion():
     component = standing_pair(3.0, 1e-3)
-    model = model_of(is_cluttered=True, clutter_excess=0.02, clutter_sigma=0.03)
+    model = model_of(is_cluttered=True, clutter_bias=0.02, clutter_sigma=0.03)
     run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, 100.0, 0.0]), model).run(component, 0.5)
     assert distance_of(run, component) == pytest.approx(3.0 * np.exp(-0.02), abs=1e-3)
     along = np.array([0.0, -1.0, 0.0, 0.0, 1.0, 0.0])
@@ -100,7 +100,7 @@ def test_clutter_shortens_a_distance_and_widens_it_in_proportion():
 
 
 @pytest.mark.parametrize(("uncluttered_length_m", "is_step"), [(0.0, True), (4.0, False)])
-def test_a_sudden_drop_in_clutter_is_a_step_of_the_excess_if_the_link_has_room_for_it(uncluttered_length_m, is_step):
+def test_a_sudden_drop_in_clutter_is_a_step_of_the_nlos_bias_if_the_link_has_room_for_it(uncluttered_length_m, is_step):
     odometry = [Odometry(name, 0.0, 4.0, 0.5, 0.0) for name in "ab"]
     ranges = [Range("a", "b", k / 10, 3.0 * np.exp(0.047) - 0.7 * (k > 20), 0.03) for k in range(1, 41)]
     component = component_of([*odometry, *ranges])

@@ -134,9 +134,9 @@ def test_shadowing_in_a_whole_log_is_correlated() -> None:
 def test_nlos_lengthens_ranges_and_weakens_rssi() -> None:
     scenario = Scenario(sensors=("rssi", "range"), steps=1000, comm_range=100.0)
     clear, some = simulate(scenario), simulate(dataclasses.replace(scenario, nlos=0.2))
-    excess = np.subtract(range_errors(some), range_errors(clear))
+    nlos_bias = np.subtract(range_errors(some), range_errors(clear))
     loss = np.subtract(all_of(rssi_errors(some)), all_of(rssi_errors(clear)))
-    for blocked, mean in ((excess, 1.5), (-loss, 6.0)):
+    for blocked, mean in ((nlos_bias, 1.5), (-loss, 6.0)):
         assert blocked.min() > -1e-9
         hit = blocked > 1e-9
         assert hit.mean() == pytest.approx(0.2, abs=0.015)

@@ -37,19 +37,23 @@ def test_the_crossed_length_is_the_part_of_the_line_inside_the_rack(start: tuple
 @pytest.mark.long
 def test_only_links_through_a_rack_get_longer_and_weaker() -> None:
     clear, log = simulate(OPEN), simulate(RACKS)
-    excesses = []
+    nlos_biases = []
     for before, after in zip(clear.measurements, log.measurements, strict=True):
         if isinstance(after, Range):
             a, b = (log.truth[name][round(after.stamp / RACKS.period), 1:3] for name in (after.robot, after.peer))
-            excesses.append(after.range - before.range)
-            assert (excesses[-1] > 0) == is_in_a_rack(np.linspace(a, b, 2000))
+            nlos_biases.append(after.range - before.range)
+            assert (nlos_biases[-1] > 0) == is_in_a_rack(np.linspace(a, b, 2000))
         elif isinstance(after, Rssi):
             assert after.dbm <= before.dbm
         else:
             assert after == before
-    assert 0.1 < np.mean(np.greater(excesses, 0)) < 0.9
-    assert min(excesses) == 0.0
-    assert 0.7 * RACKS.rack_excess < np.mean([excess for excess in excesses if excess]) < 2.5 * RACKS.rack_excess
+    assert 0.1 < np.mean(np.greater(nlos_biases, 0)) < 0.9
+    assert min(nlos_biases) == 0.0
+    assert (
+        0.7 * RACKS.rack_excess
+        < np.mean([nlos_bias for nlos_bias in nlos_biases if nlos_bias])
+        < 2.5 * RACKS.rack_excess
+    )
     assert sum(m.dbm for m in log.measurements if isinstance(m, Rssi)) < sum(
         m.dbm for m in clear.measurements if isinstance(m, Rssi)
     )

@@ -131,9 +131,9 @@ def test_bursts_have_the_requested_fraction_and_length() -> None:
 def test_an_nlos_burst_lengthens_consecutive_ranges_equally() -> None:
     pair = replace(TEAM, robots=2, steps=1000)
     blocked = simulate(replace(pair, nlos=0.3, nlos_burst=3.0, nlos_excess=0.8))
-    excess = values(blocked, Range, "range") - values(simulate(pair), Range, "range")
-    assert excess[excess > 0].mean() == pytest.approx(0.8, rel=0.25)
-    assert np.abs(np.diff(excess)[(excess[1:] > 0) & (excess[:-1] > 0)]).max() < 1e-9
+    nlos_bias = values(blocked, Range, "range") - values(simulate(pair), Range, "range")
+    assert nlos_bias[nlos_bias > 0].mean() == pytest.approx(0.8, rel=0.25)
+    assert np.abs(np.diff(nlos_bias)[(nlos_bias[1:] > 0) & (nlos_bias[:-1] > 0)]).max() < 1e-9
 
 
 def test_range_biases_and_rssi_offsets_belong_to_devices() -> None:
@@ -193,15 +193,15 @@ def test_multipath_pauses_while_both_ends_stand() -> None:
     assert np.ptp(errors) < 1e-6
 
 
-def test_a_rack_with_a_spread_has_a_skewed_excess_of_that_size() -> None:
+def test_a_rack_with_a_spread_has_a_skewed_nlos_bias_of_that_size() -> None:
     scenario = replace(TEAM, route="shift", area=8.0, racks=1.0, rack_excess=0.24, rack_spread=0.4)
     ends = np.tile([[2.0, 4.0, 0.0], [6.0, 4.0, 0.0]], (40_000, 1, 1))
     ends[::2, :, 1] += 0.5
     racks = obstruction(scenario, ends[:1, :, :2])[0]
-    excess = nlos_errors(scenario, "r1 r2", ends)[0]
-    assert excess.mean() == pytest.approx(0.24 * racks, rel=0.1)
-    assert excess.std() == pytest.approx(0.4 * min(racks, racks**0.5), rel=0.25)
-    assert np.median(excess) < 0.7 * excess.mean()
+    nlos_bias = nlos_errors(scenario, "r1 r2", ends)[0]
+    assert nlos_bias.mean() == pytest.approx(0.24 * racks, rel=0.1)
+    assert nlos_bias.std() == pytest.approx(0.4 * min(racks, racks**0.5), rel=0.25)
+    assert np.median(nlos_bias) < 0.7 * nlos_bias.mean()
 
 
 def test_robots_in_lanes_keep_to_the_right_of_one_aisle() -> None:

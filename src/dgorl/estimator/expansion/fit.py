@@ -21,7 +21,7 @@ Keys = frozenset[SegmentKey]
 def find_faults(window: Window, poses: Array, now: float, bodies: Sequence[Group]) -> Keys:
     """Return the robots whose recent residuals at ``poses`` (N, 3) the tracker's fault test would not accept.
 
-    A hypothesis may declare any long range blocked, but an obstacle's excess begins abruptly and then varies slowly.
+    A hypothesis may declare any long range blocked, but an obstacle's NLOS bias begins abruptly and then varies slowly.
     """
     body = np.array([next(k for k, keys in enumerate(bodies) if key in keys) for key in window.layout])
     rows = [np.zeros((0, 8))]

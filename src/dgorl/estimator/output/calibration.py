@@ -12,7 +12,7 @@ from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.optimization.calibration.tuning import CALIBRATION
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import PARAMETERS
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.sensing.kinds import BY_NAME
@@ -27,7 +27,7 @@ def calibration_of(checkpoint: Checkpoint, configuration: Configuration) -> Team
     configured = {
         "rssi_at_1m": radio.rssi_at_1m_dbm,
         "path_loss_exponent": radio.path_loss_exponent,
-        EXCESS.name: STATISTICS.obstacles.excess_m,
+        OBSTACLE_BIAS.name: STATISTICS.obstacles.nlos_bias_m,
     }
     estimated = [parameter for parameter in known.parameters if PARAMETERS[parameter.name].odds < inf]
     names = [parameter.name for parameter in estimated]

@@ -49,7 +49,7 @@ SHARED: Mapping[str, tuple[str, str, str]] = {
 }
 """The parameters that all measurements of one kind share, where they exist: an offset, a gain and a delay."""
 
-OF_TEAM = frozenset({obstacles.EXCESS.name}.union(*SHARED.values()))
+OF_TEAM = frozenset({obstacles.OBSTACLE_BIAS.name}.union(*SHARED.values()))
 """The names of all parameters that belong to no robot."""
 
 CORRELATIONS: Mapping[str, tuple[str, float]] = {
@@ -247,12 +247,12 @@ class Calibration(Deferring):
         tens = -10.0 * np.log10(rssi.USUAL_DISTANCES_M)
         return float(np.sqrt(np.max(covariance[0, 0] + 2 * tens * covariance[0, 1] + tens**2 * covariance[1, 1])))
 
-    def obstacle_excess(self) -> tuple[float, float]:
-        """Return the mean excess of one obstacle in meters, and the variance of that estimate."""
+    def obstacle_bias(self) -> tuple[float, float]:
+        """Return the mean NLOS bias of one obstacle in meters, and the variance of that estimate."""
         typical = STATISTICS.obstacles
-        if (k := self._index.get(obstacles.EXCESS)) is None:
-            return typical.excess_m, typical.excess_sigma_m**2
-        return typical.excess_m + float(self.values[k]), float(self.covariance[k, k])
+        if (k := self._index.get(obstacles.OBSTACLE_BIAS)) is None:
+            return typical.nlos_bias_m, typical.nlos_bias_sigma_m**2
+        return typical.nlos_bias_m + float(self.values[k]), float(self.covariance[k, k])
 
     def radio(self, configured: Radio) -> Radio:
         """Return the radio settings with the estimated path-loss model."""

@@ -10,10 +10,10 @@ from dgorl.estimator.sensors.parameter import Parameter, ParameterModel
 from dgorl.estimator.sensors.statistics import ObstacleStatistics
 from dgorl.occupancy.grid import OccupancyMap
 
-EXCESS = Parameter("obstacle_excess", ())
-"""The mean excess of one obstacle in meters, beyond the typical one."""
+OBSTACLE_BIAS = Parameter("obstacle_excess", ())
+"""The mean NLOS bias of one obstacle in meters, beyond the typical one."""
 
-PARAMETERS = {EXCESS.name: ParameterModel()}
+PARAMETERS = {OBSTACLE_BIAS.name: ParameterModel()}
 
 
 def build_site(configuration: Configuration, statistics: ObstacleStatistics) -> _core.Site | None:

@@ -71,7 +71,7 @@ def default_spread(name: str, odometry: OdometryModel, statistics: TrackerStatis
         "range_bias": Spread(2 * sensors.shared_range_offset_m, sensors.own_range_offset_m, statistics.link_offset_m),
         "range_scale": Spread(sensors.surveyed_range_scale),
         "range_delay": Spread(sensors.range_delay_s),
-        "obstacle_excess": Spread(statistics.obstacles.excess_sigma_m),
+        "obstacle_excess": Spread(statistics.obstacles.nlos_bias_sigma_m),
         "rssi_at_1m": Spread(sensors.rssi_at_1m_db),
         "path_loss_exponent": Spread(sensors.path_loss_exponent),
         "rssi_offset": Spread(0.0, sensors.rssi_offset_db, sensors.rssi_link_offset_db),

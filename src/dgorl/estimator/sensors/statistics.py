@@ -220,14 +220,14 @@ class FilterStatistics:
     outlier_scale_m: float = 2.0  # chosen
     """The scale of their Cauchy distribution."""
 
-    large_excess_share: float = 0.1  # chosen
-    large_excess_m: float = 2.7  # chosen
-    large_excess_sigma_m: float = 2.0  # chosen
-    """The share, mean and standard deviation of the rare excess that is far larger than those of ``links/nlos.hpp``."""
+    large_nlos_bias_share: float = 0.1  # chosen
+    large_nlos_bias_m: float = 2.7  # chosen
+    large_nlos_bias_sigma_m: float = 2.0  # chosen
+    """The share, mean and σ of the rare NLOS bias that is far larger than those of ``links/nlos.hpp``."""
     partial_jump_share: float = 0.5  # chosen
     partial_jump_sigma_m: float = 1.0  # chosen
     """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""
-    clutter_excess: float = 0.047  # chosen
+    clutter_bias: float = 0.047  # chosen
     clutter_sigma: float = 0.036  # chosen
     """The mean and the standard deviation of the share that clutter adds to a range, as among simulated racks."""
     clutter_cost: float = 7.0  # chosen
@@ -330,9 +330,9 @@ class FilterStatistics:
     """Both cost more if the tag could not have reached that position in this time."""
     tag_antenna_time_s: float = 1000.0  # chosen
     """The correlation time of the range offset of one antenna that measures a tag."""
-    tag_body_excess_m: float = 0.4  # chosen
+    tag_body_bias_m: float = 0.4  # chosen
     tag_body_sigma_m: float = 0.2  # chosen
-    """The mean and the standard deviation of the excess that a body adds to the ranges of all antennas of a robot."""
+    """The mean and the σ of the NLOS bias that a body adds to the ranges of all antennas of a robot."""
     tag_single_antenna_share: float = 0.2  # chosen
     """One of a robot's antennas is blocked alone this often, relative to all of them together."""
     tag_bearing_walk_rad: float = 0.1  # chosen
@@ -343,23 +343,23 @@ class FilterStatistics:
 class ObstacleStatistics:
     """What racks and walls do to ranges. ``cpp/dgorl/obstacles/site.hpp`` describes the model."""
 
-    excess_m: float = 0.2  # chosen
-    excess_log_sigma: float = 1.0  # chosen
-    """The median and the logarithmic σ of the mean excess of one obstacle, over all sites.
+    nlos_bias_m: float = 0.2  # chosen
+    nlos_bias_log_sigma: float = 1.0  # chosen
+    """The median and the logarithmic σ of the mean NLOS bias of one obstacle, over all sites.
 
     Real chairs add 0.01 m, and loaded racks 0.22 to 0.25 m. Blocked links in a real office have a median of 0.84 m.
     """
-    excess_sigma_m: float = 0.12  # chosen
-    excess_sigma_share: float = 0.2  # chosen
+    nlos_bias_sigma_m: float = 0.12  # chosen
+    nlos_bias_sigma_share: float = 0.2  # chosen
     """The σ of that mean within a class. It is this share of the class's size if that is more."""
-    excess_travel_m: float = 6.0  # chosen
+    nlos_bias_travel_m: float = 6.0  # chosen
     """A link weighs the classes once in this travel of both ends. Until then, it crosses the same obstacles."""
-    excess_memory: float = 100.0  # chosen
+    nlos_bias_memory: float = 100.0  # chosen
     """The classes are weighed by so many of these counts, because a site has different parts."""
     mapped_spread: float = 2.0  # measured
-    """The variance of one obstacle's excess, divided by its squared mean. Those racks have 1.9 to 3.1."""
+    """The variance of one obstacle's NLOS bias, divided by its squared mean. Those racks have 1.9 to 3.1."""
     mapped_travel_m: float = 3.0  # chosen
-    """The excess decorrelates while both ends of its link together travel this far."""
+    """The NLOS bias decorrelates while both ends of its link together travel this far."""
     blur_m: float = 0.15  # chosen
     """The σ by which the rays scatter around each antenna, for errors of the map and of the poses."""
     largest_sigma_m: float = 3.0  # chosen
@@ -372,9 +372,9 @@ class ObstacleStatistics:
     unmapped_travel_m: float = 12.0  # chosen
     """The spread and the travel without a world pose. They include the error of the number of obstacles."""
     longest_run: float = 20.0  # chosen
-    """Where an excess has no state, its variance counts once for each range that shares it, up to this number."""
+    """Where an NLOS bias has no state, its variance counts once for each range that shares it, up to this number."""
     longest_searched_run: float = 10.0  # chosen
-    """That limit in a graph without world poses. The search needs the changes of a range, which the excess keeps."""
+    """That limit in a graph without world poses. The search needs the changes of a range, which the NLOS bias keeps."""
     matched_length_m: float = 5.0  # chosen
     """The odometry gives the shape of this much of a path to about ``blur_m``."""
     matching_travel_m: float = 1.0  # chosen

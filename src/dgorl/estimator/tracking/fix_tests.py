@@ -56,7 +56,7 @@ class LinkSupport(NamedTuple):
     measured_at: float = -inf
     anchor_at: float = -inf
     peer_at: float = -inf
-    """When a link to a surveyed beacon, and one to any other member, last fitted without an excess."""
+    """When a link to a surveyed beacon, and one to any other member, last fitted without an NLOS bias."""
     is_agreed: bool = False
     """Whether its recent links would confirm a restart."""
 

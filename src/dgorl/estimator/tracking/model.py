@@ -27,7 +27,7 @@ from dgorl.estimator.sensors.models import (
     Parameter,
 )
 from dgorl.estimator.sensors.noise import Noise
-from dgorl.estimator.sensors.obstacles import EXCESS, build_site
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS, build_site
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.estimator.store.segments import SegmentKey
@@ -65,7 +65,7 @@ class CoreSource(NamedTuple):
     starts_cluttered: bool = False
     usual_slow: float = 0.0
     site: _core.Site | None = None
-    obstacle_excess: int = -1
+    obstacle_bias: int = -1
 
 
 class Role(NamedTuple):
@@ -285,7 +285,7 @@ def _describe_source(team: TeamPriors, kind: Kind, index: Mapping[Parameter, int
     site = build_site(team.configuration, team.statistics.obstacles)
     if site is None or model is None or model.factor != "range":
         return source
-    return source._replace(starts_cluttered=False, site=site, obstacle_excess=index.get(EXCESS, -1))
+    return source._replace(starts_cluttered=False, site=site, obstacle_bias=index.get(OBSTACLE_BIAS, -1))
 
 
 def _guess_noise(team: TeamPriors, kind: Kind, known: Noise | None) -> tuple[float, float, float, float]:

@@ -30,7 +30,7 @@ from dgorl.estimator.sensors.models import (
     group_of,
     supplied_groups,
 )
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_model, spread_of, supplied_sigma
 from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics
@@ -135,11 +135,11 @@ class TeamPriors:
         return dict((*self._odometry_priors(), *self._sensor_priors()))
 
     def site_parameters(self) -> dict[Parameter, ModelPriors]:
-        """Return the prior of the excess of an obstacle, if the site has a map."""
+        """Return the prior of the NLOS bias of an obstacle, if the site has a map."""
         if self.configuration.site_map is None:
             return {}
-        prior = Prior(self._spread(EXCESS.name).shared ** 2)
-        return {EXCESS: ModelPriors(None, (prior,) * len(self.probabilities))}
+        prior = Prior(self._spread(OBSTACLE_BIAS.name).shared ** 2)
+        return {OBSTACLE_BIAS: ModelPriors(None, (prior,) * len(self.probabilities))}
 
     def tag_offset_variance(self) -> float:
         """Return the prior variance of the range offset between a robot and a tag."""
@@ -213,7 +213,7 @@ class TeamPriors:
     def _sensor_priors(self) -> Iterator[tuple[Parameter, ModelPriors]]:
         statistics = self.statistics
         everyone = (*self.robots, *sorted(self.beacons))
-        for name in (name for name in PARAMETERS if name not in (*_BY_MODEL, EXCESS.name)):
+        for name in (name for name in PARAMETERS if name not in (*_BY_MODEL, OBSTACLE_BIAS.name)):
             shared, own, pair = self._spread(name)
             widths = self._widths(name)
             shared /= 2 if pair else 1  # A pair gets the shared part from both of its robots.

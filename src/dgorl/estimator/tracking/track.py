@@ -205,13 +205,13 @@ class Track:
         return replace(self, core=core)
 
     @property
-    def excess_classes(self) -> _core.ExcessClasses:
+    def nlos_bias_classes(self) -> _core.NlosBiasClasses:
         """What the ranges have shown about the size of the obstacles on the site map."""
-        return self.core.start().excess_classes()
+        return self.core.start().nlos_bias_classes()
 
-    def with_excess_classes(self, classes: _core.ExcessClasses) -> Track:
+    def with_nlos_bias_classes(self, classes: _core.NlosBiasClasses) -> Track:
         """Return the track that has taken over what other ranges have shown about that size."""
-        return replace(self, core=self.core.start().with_excess_classes(classes))
+        return replace(self, core=self.core.start().with_nlos_bias_classes(classes))
 
     def without_world(self) -> Track | None:
         """Return the track of the relative poses alone, or None if there are none."""

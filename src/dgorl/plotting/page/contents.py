@@ -15,7 +15,7 @@ from dgorl.estimate import Edge, LinkState, PeerHypothesis, Status, TeamFormatio
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.evaluation.blocked_ranges import BlockedRanges
 from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, position_error
-from dgorl.evaluation.obstacles import describe_excess, find_mapped_links
+from dgorl.evaluation.obstacles import describe_nlos_bias, find_mapped_links
 from dgorl.evaluation.records import PairRecord, Records, truth_at
 from dgorl.evaluation.sensors import describe_odometry, find_usual_odometry
 from dgorl.evaluation.stalls import find_stalls
@@ -110,7 +110,7 @@ def contents(
         "truth": {robot: _columns(truth_at(records.truth, robot, t)) for robot in records.truth},
         "views": {ego: _encode_view(replace(records, stamps=stamps[ego]), ego, rows[ego]) for ego in records.egos},
         "site_map": site_map and asdict(site_map),
-        "obstacle_note": " ".join(describe_excess(summary.get("calibration", ()))),
+        "obstacle_note": " ".join(describe_nlos_bias(summary.get("calibration", ()))),
         "world_shares": _find_world_shares(records, stamps, is_expected="no_world_pose" in summary),
         "is_world_first": has_measured_world(summary),
         "verdicts": encode_verdicts({ego: _list_verdicts(records, ego, stamps[ego], rows[ego]) for ego in stamps}),

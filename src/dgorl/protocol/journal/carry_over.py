@@ -9,7 +9,7 @@ import msgspec
 
 from dgorl.configuration import ANTENNA_MARK
 from dgorl.estimator.pipeline.saved.state import OutdatedFixes, SavedState
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.protocol.journal.schema import Run, with_hashed_map
 from dgorl.protocol.releases import Settings
 
@@ -37,15 +37,15 @@ def carry_over(saved: Run | None, run: Run) -> SavedState | None:
     if _select_sensors(old, replaced) != _select_sensors(new, replaced):  # A calibration is relative to the settings.
         state = replace(state, calibration={}, noise={}, has_other_sensors=True)
     if old.get("site_map") != new.get("site_map"):  # Another map counts the obstacles differently.
-        state = _without_obstacle_excess(state)
+        state = _without_obstacle_bias(state)
     if any(old.get(name) != new.get(name) for name in _OF_SITE) or not set(run.starts) <= set(saved.starts):
         state = replace(state, components=())
     return _follow_survey(state, old, new)
 
 
-def _without_obstacle_excess(state: SavedState) -> SavedState:
+def _without_obstacle_bias(state: SavedState) -> SavedState:
     calibration = {
-        owner: {name: moments for name, moments in own.items() if name != EXCESS.name}
+        owner: {name: moments for name, moments in own.items() if name != OBSTACLE_BIAS.name}
         for owner, own in state.calibration.items()
     }
     return replace(state, calibration=calibration)

@@ -1,6 +1,6 @@
 """How the walls of a map lengthen and weaken radio links.
 
-The estimator counts obstacles and gives each the same excess. This model adds up the material along a link instead.
+The estimator counts obstacles and gives each the same NLOS bias. This model adds up the material along a link instead.
 That material changes from place to place, which the map does not show, and multipath scales the result.
 """
 
@@ -23,14 +23,14 @@ WallKind = Literal["light", "heavy"]
 
 @dataclass(frozen=True)
 class Construction:
-    """The median excess range and the loss behind one typical wall."""
+    """The median NLOS bias and the loss behind one typical wall."""
 
-    excess_m: float
+    nlos_bias_m: float
     loss_db: float
 
 
 CONSTRUCTIONS: dict[WallKind, Construction] = {"light": Construction(0.15, 3.0), "heavy": Construction(0.55, 5.0)}
-"""The excesses give the quantiles of a measured hall with racks, and of a measured office. The losses are chosen."""
+"""The NLOS biases give the quantiles of a measured hall with racks, and of a measured office. The losses are chosen."""
 
 WALL_THICKNESS_M = 0.15
 """A typical wall has this much occupied space. Only a surface of this depth is dense, because a lidar sees no more."""
@@ -42,9 +42,9 @@ MATERIAL_SIGMA = 0.7
 OPEN_SHARE = 0.15
 """In this share of the sections, the obstacles are lower than the antennas."""
 DETOUR_EXPONENT = 0.7
-"""The excess grows more slowly than the material, because the signal finds paths around it."""
+"""The NLOS bias grows more slowly than the material, because the signal finds paths around it."""
 MULTIPATH = ((0.3, 0.35), (3.0, 0.35))
-"""The travel in meters over which each part of the excess's logarithm changes, and its σ."""
+"""The travel in meters over which each part of the NLOS bias's logarithm changes, and its σ."""
 NOISE_CELLS = 256
 SAMPLES_AT_ONCE = 500_000
 _MIXING = np.array([[0.6, 0.8], [-0.8, 0.6]])
@@ -54,7 +54,7 @@ _MIXING = np.array([[0.6, 0.8], [-0.8, 0.6]])
 class Obstruction(NamedTuple):
     """What the walls do to each of some links. Both values are zero in line of sight."""
 
-    excess_m: Array
+    nlos_bias_m: Array
     loss_db: Array
 
     def shorten(self, reach_m: float) -> Array:
@@ -89,8 +89,8 @@ class Walls:
         """Return the effect (T,) on the links between world positions (T, 2) or (2,). It depends on nothing else."""
         a, b = np.broadcast_arrays(np.atleast_2d(first).astype(float), np.atleast_2d(second).astype(float))
         walls = self._sum_material(a, b)
-        excess = self._construction.excess_m * walls**DETOUR_EXPONENT * np.exp(self._multipath(a, b))
-        return Obstruction(excess, self._construction.loss_db * walls)
+        nlos_bias = self._construction.nlos_bias_m * walls**DETOUR_EXPONENT * np.exp(self._multipath(a, b))
+        return Obstruction(nlos_bias, self._construction.loss_db * walls)
 
     def _sum_material(self, a: Array, b: Array) -> Array:
         """Return the material (T,) on each link, in typical walls."""

@@ -47,7 +47,7 @@ def test_a_goal_may_be_a_dock(goals):
 
 def test_heavy_walls_lengthen_and_lose_more_ranges_than_light_ones():
     counts = []
-    excesses = []
+    nlos_biases = []
     for walls in ("light", "heavy"):
         log = simulate(replace(OFFICE, walls=walls, anchors=[(-0.2, 1.0), (29.0, 17.0)]))
         assert log.settings().beacons == {"a1": (-0.2, 1.0), "a2": (29.0, 17.0)}
@@ -55,9 +55,9 @@ def test_heavy_walls_lengthen_and_lose_more_ranges_than_light_ones():
         ranges = [m for m in log.measurements if isinstance(m, Range) and m.peer in ("a1", "a2")]
         offsets = [log.truth[m.robot][round(m.stamp / 0.5), 1:3] - log.truth[m.peer][0, 1:3] for m in ranges]
         counts.append(len(ranges))
-        excesses.append(np.mean([m.range for m in ranges] - np.hypot(*np.transpose(offsets))))
+        nlos_biases.append(np.mean([m.range for m in ranges] - np.hypot(*np.transpose(offsets))))
     assert counts[1] < counts[0]
-    assert 0.02 < excesses[0] < excesses[1]
+    assert 0.02 < nlos_biases[0] < nlos_biases[1]
 
 
 def test_the_same_scenario_gives_the_same_log(tmp_path):

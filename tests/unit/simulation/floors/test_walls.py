@@ -14,8 +14,10 @@ def test_blocked_links_have_the_median_and_the_tail_of_a_real_site(kind, measure
     office = read_floor(OFFICE)
     a, b = random.uniform(0, (30, 18), (2, 6000, 2))
     is_used = office.are_free(a) & office.are_free(b) & (np.abs(np.hypot(*(a - b).T) - 6.5) < 3.5)
-    excess = np.concatenate([Walls(office, kind, random).obstruct(a[is_used], b[is_used]).excess_m for _ in range(8)])
-    assert np.quantile(excess[excess > 0], [0.5, 0.9]) == pytest.approx(measured, rel=0.4)
+    nlos_bias = np.concatenate(
+        [Walls(office, kind, random).obstruct(a[is_used], b[is_used]).nlos_bias_m for _ in range(8)]
+    )
+    assert np.quantile(nlos_bias[nlos_bias > 0], [0.5, 0.9]) == pytest.approx(measured, rel=0.4)
 
 
 def test_the_effect_depends_only_on_the_two_ends():

@@ -157,7 +157,7 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
             view.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
         )
     if (site := build_site(configuration, STATISTICS.obstacles)) is not None:
-        core.set_site(site, *sensors.calibration.obstacle_excess(), is_located)
+        core.set_site(site, *sensors.calibration.obstacle_bias(), is_located)
     core.leave_out(sensors.left_out.since(start).rows)
     number = {WORLD_KEY: -1} | {key: k for k, key in enumerate(keys)}
     for link in sorted(component.links, key=lambda link: (link.stamp_robot, link.reference, link.robot, link.pose.x)):

@@ -15,7 +15,7 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.check_walls import select_present
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.models import Calibration
-from dgorl.estimator.sensors.obstacles import EXCESS
+from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import find_track_of, select_in_world
@@ -69,8 +69,8 @@ def _run_filters(checkpoint: Checkpoint, step: Step) -> Checkpoint:
         return replace(checkpoint, particle_filters={})
     doubted = checkpoint.robots.inconsistent | select_disputed(checkpoint.world.records)
     filters, classes = continue_filters(checkpoint.particle_filters, step, world, doubted)
-    tracks = tuple(track.with_excess_classes(classes) for track in checkpoint.tracks)
-    return replace(checkpoint, tracks=tracks, particle_filters=filters, calibration=_with_excess(checkpoint, tracks))
+    tracks = tuple(track.with_nlos_bias_classes(classes) for track in checkpoint.tracks)
+    return replace(checkpoint, tracks=tracks, particle_filters=filters, calibration=_with_nlos_bias(checkpoint, tracks))
 
 
 def _place(checkpoint: Checkpoint, step: Step, held: Set[SegmentKey]) -> Checkpoint:
@@ -94,12 +94,12 @@ def _find_valid_times(checkpoint: Checkpoint, step: Step) -> dict[SegmentKey, fl
     return {key: max(relocalizing.get(key, -inf), paths.get(key, CheckedPath()).since) for key in sorted(keys)}
 
 
-def _with_excess(checkpoint: Checkpoint, tracks: Sequence[Track]) -> Calibration:
-    """Return the calibration with the newest excess of an obstacle, which the factor graphs of stage 2 need."""
+def _with_nlos_bias(checkpoint: Checkpoint, tracks: Sequence[Track]) -> Calibration:
+    """Return the calibration with the newest NLOS bias of an obstacle, which the factor graphs of stage 2 need."""
     world = find_track_of(tracks, WORLD_KEY)
-    if world is None or EXCESS not in world.estimate.parameters:
+    if world is None or OBSTACLE_BIAS not in world.estimate.parameters:
         return checkpoint.calibration
-    return world.estimate.marginal([EXCESS]).completed_by(checkpoint.calibration)
+    return world.estimate.marginal([OBSTACLE_BIAS]).completed_by(checkpoint.calibration)
 
 
 def _conclude(checkpoint: Checkpoint, step: Step, placed: Set[SegmentKey]) -> Checkpoint:

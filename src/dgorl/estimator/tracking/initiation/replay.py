@@ -64,8 +64,8 @@ def start_by_replay(
     begin = max(floor(KEYFRAMES_PER_SECOND * (stamp - TRACKING.replay_s)), *firsts) / KEYFRAMES_PER_SECOND
     if earlier is not None:
         origin = earlier.rewound(begin, stamp - _kept_s(view))
-        if view.given.site_map is not None:  # The ranges of a replay alone would teach too small an excess.
-            origin = origin.with_excess_classes(earlier.excess_classes)
+        if view.given.site_map is not None:  # The ranges of a replay alone would teach too small an NLOS bias.
+            origin = origin.with_nlos_bias_classes(earlier.nlos_bias_classes)
         kept = earlier.paths.keys() & component.sequences.keys()
         earlier = origin.without(origin.paths.keys() - kept)
     if earlier is not None:
@@ -99,14 +99,14 @@ def _spread_by_noise(step: Step, component: Component, window: Window, rows: Ind
     That graph lacks the blocked ranges. If one of the ``new`` members has no others, they count after all. Otherwise
     the replay would forget where the search has found it, and has too few hypotheses to find it again.
     """
-    of_excess = np.zeros((len(rows), 3))
+    of_nlos_bias = np.zeros((len(rows), 3))
     if unmeasured := new - _find_measured(window):
         whole = assemble(step.view.leaving_out(LeftOut()), with_links(step, component), component.start, step.now, None)
         if blocked := unmeasured & _find_measured(whole):
             window = whole
-            of_excess[sorted(blocked), :2] = _core.EXCESS_SIGMA_M**2
+            of_nlos_bias[sorted(blocked), :2] = _core.NLOS_BIAS_SIGMA_M**2
     of_graph = native.covariance(window.problem, window.problem.initial, rows)
-    return np.asarray(INITIATION.replay_variance_factor * of_graph + np.diag(of_excess.ravel()))
+    return np.asarray(INITIATION.replay_variance_factor * of_graph + np.diag(of_nlos_bias.ravel()))
 
 
 def _find_measured(window: Window) -> set[int]:

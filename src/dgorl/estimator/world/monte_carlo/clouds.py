@@ -60,11 +60,11 @@ class ParticleFilter(NamedTuple):
 
 def continue_filters(
     earlier: Mapping[SegmentKey, ParticleFilter], step: Step, world: Track, doubted: Set[SegmentKey]
-) -> tuple[dict[SegmentKey, ParticleFilter], _core.ExcessClasses]:
+) -> tuple[dict[SegmentKey, ParticleFilter], _core.NlosBiasClasses]:
     """Return the filters at the time of ``step``, one for each segment that it has a time ``valid_from`` for.
 
     They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
-    track's classes of the obstacles' excess, after these ranges have weighed them.
+    track's classes of the obstacles' NLOS bias, after these ranges have weighed them.
     """
     filters = {key: _keep_valid(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
     low = max(step.now - MONTE_CARLO.history_s, step.low)
@@ -73,7 +73,7 @@ def continue_filters(
     component = Component({**clip(world.paths, floor(low * KEYFRAMES_PER_SECOND)), **paths})
     peers = {key: sigma for key, sigma in _measure_sigmas(step, world).items() if key not in doubted}
     core = _core.ParticleFilter(MONTE_CARLO, load_into_core(step.view, component), low, step.now)
-    classes = world.excess_classes
+    classes = world.nlos_bias_classes
     for key, particle_filter in filters.items():
         if particle_filter.cloud is None or particle_filter.keyframe < paths[key].first:
             particle_filter = ParticleFilter(
