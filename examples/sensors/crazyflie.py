@@ -12,7 +12,7 @@ variables, and their unit with --unit.
 The odometry comes from the drone's own filter, which also uses the anchors' ranges. It is then not independent of them,
 and DGORL's covariances will be too small. If the anchors move, the firmware must not use them for its state estimate.
 
-The variables follow lpsTwrTag.c in github.com/bitcraze/crazyflie-firmware. The recipe does not read cfclient's CSV
+The variables follow lpsTwrTag.c in github.com/bitcraze/crazyflie-firmware. The driver does not read cfclient's CSV
 logs, because cfclient buffers them for many seconds.
 """
 

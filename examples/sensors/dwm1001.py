@@ -2,13 +2,13 @@
 
     python dwm1001.py /dev/ttyACM0 1151=r2 0ca8=r3 | dgorl agent --robot r1 --team team.yaml --stdin
 
-With this firmware, a tag measures ranges to up to four anchors. Connect the recipe to a tag, and mount an anchor on
+With this firmware, a tag measures ranges to up to four anchors. Connect the driver to a tag, and mount an anchor on
 each peer. A robot that both measures and is measured carries one of each. An ID is the last four hexadecimal digits of
 an anchor's address. The robot's own anchor can be one of the four, so only a team of up to four measures every pair.
 The tags of a network share 150 measurements per second, and each makes at most 10.
 
-The shell command `lec` toggles the module's output, and the module remembers that state. The recipe therefore sends
-`lec` only while no ranges arrive, so you can restart the recipe or reset the module at any time. --tlv uses the binary
+The shell command `lec` toggles the module's output, and the module remembers that state. The driver therefore sends
+`lec` only while no ranges arrive, so you can restart the driver or reset the module at any time. --tlv uses the binary
 interface instead, which reports millimeters.
 
 The formats follow the DWM1001 Firmware API Guide. The shell command `lec` prints `DIST,N`, followed by
@@ -44,7 +44,7 @@ TLV_ANCHOR = struct.Struct("<HI14x")
 def shell_measurements(port: Serial, peers: Mapping[str, str]) -> Iterator[Line]:
     """Yield ranges from the shell, forever.
 
-    `lec` toggles the output, and the module keeps that state when the recipe restarts. The recipe therefore sends
+    `lec` toggles the output, and the module keeps that state when the driver restarts. The driver therefore sends
     the command only while no ranges arrive. This also recovers from a reset of the module.
     """
     reader = LineReader(port)

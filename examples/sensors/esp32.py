@@ -4,9 +4,9 @@
 
 Flash https://github.com/espressif/esp-idf/tree/master/examples/wifi/ftm onto two boards per robot. On one board, start
 an access point with the console command `ap Robot1 PASSWORD`; the example does not restart it after a power cycle.
-Connect the other board to this recipe. An ID is the SSID of a peer's access point, and is case-sensitive.
+Connect the other board to this driver. An ID is the SSID of a peer's access point, and is case-sensitive.
 
-The recipe measures the peers in turn. If a session fails or times out, it prints a warning and continues with the next
+The driver measures the peers in turn. If a session fails or times out, it prints a warning and continues with the next
 peer. The firmware scans again whenever the SSID changes, so expect a few seconds per range. FTM ranges can have a
 constant offset of several meters. Measure it at a known distance, and remove it on the access point with
 `ftm -R -o CENTIMETERS`.
@@ -64,7 +64,7 @@ def read_session(reader: LineReader, command: str, peer: str) -> Iterator[Line]:
                 yield range_line(time.time(), peer, float(match[1]))
             return
         elif match := FAILURE.search(line):
-            warn_once(f"A session with {peer} failed ({match[0]}). The recipe keeps trying.")
+            warn_once(f"A session with {peer} failed ({match[0]}). The driver keeps trying.")
             return
     warn_once(f"The board did not finish a session with {peer} in time. Check that it runs Espressif's FTM example.")
 

@@ -1,6 +1,6 @@
-"""Helpers that the radio recipes share: argument parsing, serial input and the agent's JSON lines.
+"""Helpers that the radio drivers share: argument parsing, serial input and the agent's JSON lines.
 
-Each recipe writes measurements to stdout. Several programs can feed one agent:
+Each driver writes measurements to stdout. Several programs can feed one agent:
 
     { python wheels.py & python wifi.py wlan1 02:00:00:00:02:00=r2; } | dgorl agent --robot r1 ... --stdin
 """
@@ -27,12 +27,12 @@ Line = dict[str, object]
 
 PEER_HELP = "A peer's radio ID and its name in the team file. Write ID=ROBOT:ANTENNA if the peer has several antennas."
 READ_TIMEOUT_S = 0.05
-"""A read from a serial port returns after this time, so that a silent device cannot block a recipe."""
+"""A read from a serial port returns after this time, so that a silent device cannot block a driver."""
 REOPEN_PERIOD_S = 0.5
 
 
 def make_parser(description: str | None, source_help: str) -> argparse.ArgumentParser:
-    """Return a parser for the arguments that every recipe takes: the device and the peers."""
+    """Return a parser for the arguments that every driver takes: the device and the peers."""
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("source", help=source_help)
     parser.add_argument("peers", nargs="+", metavar="ID=ROBOT", help=PEER_HELP)
@@ -43,7 +43,7 @@ def make_parser(description: str | None, source_help: str) -> argparse.ArgumentP
 
 
 def add_angle_options(parser: argparse.ArgumentParser) -> None:
-    """Add the option of every recipe that reads angles."""
+    """Add the option of every driver that reads angles."""
     text = "The radio's angles are positive to the right. Check this: a peer on the left must get a positive bearing."
     parser.add_argument("--clockwise", action="store_true", help=text)
 
@@ -88,9 +88,9 @@ def open_serial(path: str, baud: int = 115200) -> Serial:
     try:
         import serial
     except ImportError:
-        sys.exit('This recipe needs pyserial. Run `pip install ".[radios]"` in the source folder.')
+        sys.exit('This driver needs pyserial. Run `pip install ".[radios]"` in the source folder.')
     if path == "-" or Path(path).is_file():
-        sys.exit(f"{path} is not a serial port. A recipe reads a live device, such as /dev/ttyUSB0.")
+        sys.exit(f"{path} is not a serial port. A driver reads a live device, such as /dev/ttyUSB0.")
     return serial.Serial(path, baud, timeout=READ_TIMEOUT_S, exclusive=True)
 
 

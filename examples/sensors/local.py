@@ -1,4 +1,4 @@
-"""Forward a recipe's measurements to a running agent, such as one that systemd started with `--local`.
+"""Forward a driver's measurements to a running agent, such as one that systemd started with `--local`.
 
 Usage: python wifi.py wlan1 02:00:00:00:02:00=r2 | python local.py r1 [tcp/127.0.0.1:7448]
 """
@@ -38,7 +38,7 @@ def connect(endpoint: str) -> zenoh.Session | None:
 def wait_for_agent(endpoint: str) -> tuple[zenoh.Session, list[str]]:
     """Return a session once the agent answers, and the newest lines that have arrived until then.
 
-    The input is read meanwhile. A full pipe would block the recipe, which would then stamp its measurements too late.
+    The input is read meanwhile. A full pipe would block the driver, which would then stamp its measurements too late.
     """
     if (session := connect(endpoint)) is not None:
         return session, []

@@ -5,14 +5,14 @@
     python text_uwb.py /dev/ttyUSB0 a=r2 --pattern 'to (?P<id>[a-z]+): (?P<range>[0-9]+)' --unit mm
     python text_uwb.py /dev/ttyUSB0 7=person --pattern '(?P<id>[0-9]+),(?P<range>[^,]+),(?P<angle>[^,]+)' --clockwise
 
-These firmwares measure only between tags and anchors. This recipe has not been run on hardware.
+These firmwares measure only between tags and anchors. This driver has not been run on hardware.
 
 arduino-dw1000 reads the DW1000Ranging examples of that library, which Makerfabs' ESP32 UWB boards also use:
 
     from: 1782     Range: 2.35 m     RX power: -71.20 dBm
 
 An anchor of that library serves one tag, and forgets it when a second tag appears. So put the only tag on one robot,
-and an anchor on each of up to four others. Run this recipe on the tag's robot. It measures each anchor at 6 to 10 Hz.
+and an anchor on each of up to four others. Run this driver on the tag's robot. It measures each anchor at 6 to 10 Hz.
 
 An ID is the other board's short address. It is random at each start, unless you pass `false` as the third argument of
 startAsAnchor and startAsTag. Give each board its own first two address bytes: 82:17:... then has the ID 1782. Leave
@@ -25,7 +25,7 @@ makerfabs reads the AT firmware of Makerfabs' MaUWB boards, as their example ske
 This firmware gives each tag a time slot, so up to eight robots can each carry a tag and an anchor. The tags share 100
 slots per second. Set their number on all boards, as AT+SETCAP=10,10 does for ten tags with slots of 10 ms.
 
-Connect the recipe to a tag. An ID is an anchor's number. Switch the reports on with AT+SETRPT=1, and the range filter
+Connect the driver to a tag. An ID is an anchor's number. Switch the reports on with AT+SETRPT=1, and the range filter
 off with a 0 as the last value of AT+SETCFG. The sketches for firmware 1.1.6 need --baud 250000.
 
 An anchor reports the ranges of all tags, which suits a gateway. Name each tag by its number:
@@ -36,7 +36,7 @@ dwm3001cdk reads the CLI firmware of Qorvo's DWM3001CDK:
 
     [mac_address=0x0001, status="SUCCESS", distance[cm]=146]
 
-Connect the recipe to the initiator. An ID is a responder's address in hexadecimal. Start the session in a terminal
+Connect the driver to the initiator. An ID is a responder's address in hexadecimal. Start the session in a terminal
 first, as with `RESPF -MULTI -ADDR=1 -PADDR=0` on a responder and `INITF -MULTI -ADDR=0 -PADDR=[1,2]` on the initiator.
 
 A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the

@@ -2,8 +2,8 @@
 
     python wifi.py wlan1 02:00:00:00:02:00=r2 02:00:00:00:03:00=r3 | dgorl agent --robot r1 --team team.yaml --stdin
 
-An ID is the MAC address of a peer's adapter. The driver must report RSSI per station. The Raspberry Pi's built-in WiFi
-does not do so in ad hoc mode; use a USB adapter with the driver ath9k_htc or rt2800usb.
+An ID is the MAC address of a peer's adapter. Linux must report RSSI per station. The Raspberry Pi's built-in WiFi
+does not do so in ad hoc mode; use a USB adapter with the Linux driver ath9k_htc or rt2800usb.
 
 The format follows `print_sta_handler` in station.c of iw. The field `signal` is the RSSI of the latest packet.
 """
@@ -38,7 +38,7 @@ def measurements(interface: str, peers: Mapping[str, str]) -> Iterator[Line]:
             sys.exit(f"iw cannot read {interface}: {result.stderr.strip()}. `iw dev` lists the interfaces.")
         stations = {mac: fields for mac, fields in parse_stations(result.stdout) if "signal" in fields}
         if not stations:
-            warn_once(f"{interface} reports no RSSI. Either no peer is in range, or its driver has no per-peer RSSI.")
+            warn_once(f"{interface} reports no RSSI. Either no peer is in range, or Linux has no per-peer RSSI for it.")
         for mac, fields in stations.items():
             count = fields.get("rx packets", "")
             if (peer := find_peer(peers, mac)) and packet_counts.get(mac) != count:

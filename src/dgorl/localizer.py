@@ -24,7 +24,7 @@ from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
-from dgorl.estimator.output.lost_reference import Successions
+from dgorl.estimator.output.lost_reference import Failovers
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
@@ -116,7 +116,7 @@ class Team:
         It is cleared when more are accepted.
         """
         self._cache = CheckpointCache(self.history, self._around)
-        self._successions = Successions(self.history.view, self._past_update)
+        self._failovers = Failovers(self.history.view, self._past_update)
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
@@ -315,8 +315,8 @@ class Team:
                 None if self.frame.is_world(self.history.view, now) else self.frame.reference(self.history.view),
             }
             found = TeamFrameStatus.INTERNAL_ERROR if any(key.robot in needed for key in state.failed) else found
-            found = self._successions.locate(self.frame, state, estimate) or found
-        elif callable(found) and self._successions.excludes(self.frame, state, estimate):
+            found = self._failovers.locate(self.frame, state, estimate) or found
+        elif callable(found) and self._failovers.excludes(self.frame, state, estimate):
             found = TeamFrameStatus.NOT_LOCATED
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
@@ -378,7 +378,7 @@ class Team:
         for team in self._sharing:
             team._latest = team._near = None
             team._cache.invalidate(since)
-            team._successions.invalidate(since)
+            team._failovers.invalidate(since)
             team._last_checkpoint = -np.inf
 
     def _settled(self, now: float) -> float:
@@ -425,7 +425,7 @@ class Team:
             team._cache.invalidate(since)
             team._near = None
             if since < np.inf:
-                team._successions.invalidate(since)
+                team._failovers.invalidate(since)
                 team._latest = None
 
     def _forget(self, now: float) -> None:
@@ -434,7 +434,7 @@ class Team:
         before = measurements_from(now, history, np.inf if window == "all" else max(history, float(window)))
         for team in self._sharing:
             team._last_checkpoint = checkpoint_due(now)
-            team._successions.settle(team.frame, self._settled(now), before)
+            team._failovers.settle(team.frame, self._settled(now), before)
             team._cache.forget(checkpoints_from(now, history))
         self._recent.keep(now - LATE)
         if window != "all":

@@ -1,4 +1,4 @@
-"""The recipes in examples/sensors read mock devices correctly, and an agent accepts their output."""
+"""The drivers in examples/sensors read mock devices correctly, and an agent accepts their output."""
 
 from __future__ import annotations
 
@@ -41,8 +41,8 @@ END
 
 
 @pytest.fixture
-def recipe(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    """Return a function that imports a recipe and overrides some of its constants."""
+def driver(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    """Return a function that imports a driver and overrides some of its constants."""
     monkeypatch.syspath_prepend(str(SENSORS))
 
     def load(name: str, **constants: float) -> ModuleType:
@@ -67,11 +67,11 @@ def first(count: int, lines: Iterable[dict[str, Any]]) -> list[tuple[str, float]
     ]
 
 
-def test_wifi_reports_rssi_once_per_new_packet(recipe: Any, tmp_path: Path, monkeypatch: Any, capsys: Any) -> None:
+def test_wifi_reports_rssi_once_per_new_packet(driver: Any, tmp_path: Path, monkeypatch: Any, capsys: Any) -> None:
     (tmp_path / "iw").write_text(FAKE_IW)
     (tmp_path / "iw").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
-    lines = recipe("wifi", POLL_PERIOD_S=0.0).measurements("wlan0", {"02:00:00:00:02:00": "r2"})
+    lines = driver("wifi", POLL_PERIOD_S=0.0).measurements("wlan0", {"02:00:00:00:02:00": "r2"})
     assert first(3, lines) == [("r2", -41.0), ("r2", -42.0), ("r2", -44.0)]
     assert capsys.readouterr().err.count("0c:bf:74:00:00:02=ROBOT") == 1
 
@@ -109,21 +109,21 @@ LEVELS = ",rssi:(-70.10,0.00,-77.93,0.00,0.00,0.00,0.00,0.00)"
         ),
     ],
 )
-def test_text_presets_read_the_valid_ranges(recipe: Any, preset: str, lines: list, expected: list) -> None:
-    text = recipe("text_uwb")
+def test_text_presets_read_the_valid_ranges(driver: Any, preset: str, lines: list, expected: list) -> None:
+    text = driver("text_uwb")
     (pattern, unit), peers = text.PRESETS[preset], {text.normalize("0a82"): "r2", "0": "r2", "2": "r3"}
     assert first(9, text.measurements(lines, text.range_pattern(pattern), unit, peers)) == expected
 
 
-def test_text_recipe_says_that_it_leaves_out_negative_ranges(recipe: Any, capsys: Any) -> None:
-    text = recipe("text_uwb", SILENCE_S=0.0)
+def test_text_driver_says_that_it_leaves_out_negative_ranges(driver: Any, capsys: Any) -> None:
+    text = driver("text_uwb", SILENCE_S=0.0)
     pattern = text.range_pattern(text.PRESETS["arduino-dw1000"][0])
     assert not list(text.measurements(["from: A82\t Range: -3200.37 m"], pattern, "m", {"A82": "r2"}))
     assert "ranges that are not positive" in capsys.readouterr().err
 
 
-def test_text_recipe_reads_angles_and_leaves_out_those_in_another_unit(recipe: Any, capsys: Any) -> None:
-    text = recipe("text_uwb")
+def test_text_driver_reads_angles_and_leaves_out_those_in_another_unit(driver: Any, capsys: Any) -> None:
+    text = driver("text_uwb")
     pattern = text.range_pattern(r"(?P<id>\d+),(?P<range>[^,]+),(?P<angle>[^,]+)")
     lines, peers = ["7,2.5,30", "7,2.5,350", "7,2.5,nan", "7,2.5,x"], {"7": "r2"}
     found = [value for _, value in first(9, text.measurements(lines, pattern, "m", peers))]
@@ -133,31 +133,31 @@ def test_text_recipe_reads_angles_and_leaves_out_those_in_another_unit(recipe: A
     assert "--angle-unit" in capsys.readouterr().err
 
 
-def test_text_recipe_refuses_the_reports_of_an_anchor(recipe: Any) -> None:
-    text, lines = recipe("text_uwb"), [RANGE_REPORT, RANGE_REPORT.replace("tid:1", "tid:2")]
+def test_text_driver_refuses_the_reports_of_an_anchor(driver: Any) -> None:
+    text, lines = driver("text_uwb"), [RANGE_REPORT, RANGE_REPORT.replace("tid:1", "tid:2")]
     with pytest.raises(SystemExit, match="Connect to a tag"):
         list(text.measurements(lines, text.range_pattern(text.PRESETS["makerfabs"][0]), "cm", {}))
 
 
-def test_text_recipe_accepts_an_id_in_any_notation(recipe: Any) -> None:
-    assert set(map(recipe("text_uwb").normalize, ["A82", "0a82", "0x0A82", " 0Xa82"])) == {"A82"}
+def test_text_driver_accepts_an_id_in_any_notation(driver: Any) -> None:
+    assert set(map(driver("text_uwb").normalize, ["A82", "0a82", "0x0A82", " 0Xa82"])) == {"A82"}
 
 
-def test_a_recipe_names_the_antennas_of_a_range(recipe: Any, capfd: Any) -> None:
-    feeder = recipe("feeder")
+def test_a_driver_names_the_antennas_of_a_range(driver: Any, capfd: Any) -> None:
+    feeder = driver("feeder")
     feeder.send([feeder.range_line(1.0, "r2:rear", 4.2), feeder.rssi_line(1.0, "r2:rear", -60.0)], "left")
     distance, rssi = (read_line(line.encode(), "r1", ["r2"], 1.0, 9.0) for line in capfd.readouterr().out.splitlines())
     assert (distance.peer, distance.from_antenna, distance.to_antenna, rssi.transmitter) == ("r2", "left", "rear", "r2")
 
 
-def test_a_file_is_not_taken_for_a_port_with_a_loose_cable(recipe: Any) -> None:
+def test_a_file_is_not_taken_for_a_port_with_a_loose_cable(driver: Any) -> None:
     pytest.importorskip("serial")
     with pytest.raises(SystemExit, match="is not a serial port"):
-        recipe("feeder").open_serial(__file__)
+        driver("feeder").open_serial(__file__)
 
 
 @pytest.mark.parametrize("end", [b"\r\n", b"\n", b"\r"])
-def test_text_recipe_reads_a_serial_port_by_a_pattern(end: bytes) -> None:
+def test_text_driver_reads_a_serial_port_by_a_pattern(end: bytes) -> None:
     class Board(SerialDevice):
         def idle(self) -> None:
             self.write(b"to a: 2500" + end)
@@ -174,19 +174,19 @@ def test_text_recipe_reads_a_serial_port_by_a_pattern(end: bytes) -> None:
 
 
 @pytest.mark.parametrize("outcome", ["fails", "times out", "is late", None])
-def test_esp32_assigns_ranges_to_the_right_robot_after_a_failed_session(recipe: Any, outcome: str | None) -> None:
+def test_esp32_assigns_ranges_to_the_right_robot_after_a_failed_session(driver: Any, outcome: str | None) -> None:
     pytest.importorskip("serial")
-    esp32 = recipe("esp32", SESSION_TIMEOUT_S=0.5 if outcome == "is late" else 60.0)
-    with Esp32({"Robot 3": 5.07, "Robot2": outcome}) as board, recipe("feeder").open_serial(board.path) as port:
+    esp32 = driver("esp32", SESSION_TIMEOUT_S=0.5 if outcome == "is late" else 60.0)
+    with Esp32({"Robot 3": 5.07, "Robot2": outcome}) as board, driver("feeder").open_serial(board.path) as port:
         lines = esp32.measurements(port, {"Robot2": "r2", "Robot 3": "r3"})
         assert first(4, lines) == [("r3", -41.0), ("r3", 5.07)] * 2
 
 
 @pytest.mark.parametrize(("in_shell", "is_streaming"), [(False, False), (True, False), (True, True)])
-def test_dwm1001_shell_reports_ranges_from_any_state(recipe: Any, in_shell: bool, is_streaming: bool) -> None:
+def test_dwm1001_shell_reports_ranges_from_any_state(driver: Any, in_shell: bool, is_streaming: bool) -> None:
     pytest.importorskip("serial")
-    dwm = recipe("dwm1001", SHELL_START_S=0.1, SILENCE_S=0.3)
-    with Dwm1001(in_shell=in_shell, is_streaming=is_streaming) as tag, recipe("feeder").open_serial(tag.path) as port:
+    dwm = driver("dwm1001", SHELL_START_S=0.1, SILENCE_S=0.3)
+    with Dwm1001(in_shell=in_shell, is_streaming=is_streaming) as tag, driver("feeder").open_serial(tag.path) as port:
         lines = dwm.shell_measurements(port, {"1151": "r2", "0ca8": "r3"})
         assert first(20, lines) == [("r2", 6.44), ("r3", 6.5)] * 10
         tag.is_streaming = tag.in_shell = False  # The module resets.
@@ -194,40 +194,40 @@ def test_dwm1001_shell_reports_ranges_from_any_state(recipe: Any, in_shell: bool
 
 
 @pytest.mark.parametrize("in_shell", [False, True])
-def test_dwm1001_binary_interface_skips_repeated_results(recipe: Any, in_shell: bool) -> None:
+def test_dwm1001_binary_interface_skips_repeated_results(driver: Any, in_shell: bool) -> None:
     pytest.importorskip("serial")
-    dwm = recipe("dwm1001", SHELL_START_S=0.1, POLL_PERIOD_S=0.0)
-    with Dwm1001(in_shell=in_shell, is_streaming=in_shell) as tag, recipe("feeder").open_serial(tag.path) as port:
+    dwm = driver("dwm1001", SHELL_START_S=0.1, POLL_PERIOD_S=0.0)
+    with Dwm1001(in_shell=in_shell, is_streaming=in_shell) as tag, driver("feeder").open_serial(tag.path) as port:
         port.timeout = 5.0  # The mock may answer slowly on a busy machine.
         assert first(3, dwm.tlv_measurements(port, {"1151": "r2"})) == [("r2", 6.44), ("r2", 6.45), ("r2", 6.46)]
 
 
 @pytest.mark.parametrize("frame_type", [4, 5])
-def test_linktrack_separates_roles_and_skips_damaged_frames(recipe: Any, frame_type: int) -> None:
+def test_linktrack_separates_roles_and_skips_damaged_frames(driver: Any, frame_type: int) -> None:
     pytest.importorskip("serial")
-    linktrack = recipe("linktrack")
+    linktrack = driver("linktrack")
     good = node_frame(frame_type, [(2, 1, 9), (0, 1, 2345), (1, 1, 70_000)])
     damaged = bytearray(node_frame(frame_type, [(0, 1, 1000)]))
     damaged[-1] ^= 1
     peers = {linktrack.normalize_id("1"): "r2", linktrack.normalize_id("a1"): "r3"}
-    with LinkTrack(b"\x55\x05noise\x55" + damaged + good) as module, recipe("feeder").open_serial(module.path) as port:
+    with LinkTrack(b"\x55\x05noise\x55" + damaged + good) as module, driver("feeder").open_serial(module.path) as port:
         expected = [("r2", 2.345), ("r2", -79.0), ("r3", 70.0), ("r3", -79.0)]
         assert first(8, linktrack.measurements(port, peers)) == expected * 2
 
 
 @pytest.mark.parametrize("is_clockwise", [False, True])
-def test_linktrack_reads_the_angles_of_an_aoa_module(recipe: Any, is_clockwise: bool) -> None:
+def test_linktrack_reads_the_angles_of_an_aoa_module(driver: Any, is_clockwise: bool) -> None:
     pytest.importorskip("serial")
-    linktrack = recipe("linktrack")
-    with LinkTrack(node_frame(7, [(2, 1, 2345)])) as module, recipe("feeder").open_serial(module.path) as port:
+    linktrack = driver("linktrack")
+    with LinkTrack(node_frame(7, [(2, 1, 2345)])) as module, driver("feeder").open_serial(module.path) as port:
         found = first(3, linktrack.measurements(port, {"T1": "r2"}, is_clockwise=is_clockwise))
     assert [value for _, value in found] == pytest.approx([2.345, radians(30 if is_clockwise else -30), -79.0])
 
 
-def test_crazyflie_converts_log_packets_to_measurements(recipe: Any) -> None:
+def test_crazyflie_converts_log_packets_to_measurements(driver: Any) -> None:
     """The drone turns by 10 degrees and then flies one meter forward. cflib decodes the packets."""
     pytest.importorskip("cflib")
-    crazyflie = recipe("crazyflie")
+    crazyflie = driver("crazyflie")
     peers = {f"ranging.distance{k}": f"anchor{k}" for k in range(8)}
     state, ranges, more_ranges = blocks = crazyflie.log_blocks(list(peers))
     assert [variable.name for block in blocks[1:] for variable in block.variables] == list(peers)
@@ -255,7 +255,7 @@ def test_crazyflie_converts_log_packets_to_measurements(recipe: Any) -> None:
     assert (flight.dx, flight.dy, flight.dtheta) == pytest.approx((1.0, 0.0, 0.0), abs=1e-12)
 
 
-def test_a_recipe_runs_as_a_program_and_keeps_the_case_of_an_ssid() -> None:
+def test_a_driver_runs_as_a_program_and_keeps_the_case_of_an_ssid() -> None:
     pytest.importorskip("serial")
     with Esp32({"Robot2": 5.07}) as board:
         command = [sys.executable, str(SENSORS / "esp32.py"), board.path]
@@ -283,8 +283,8 @@ def test_local_forwards_every_line_in_order() -> None:
     assert received == lines
 
 
-def test_local_waits_for_an_agent_that_starts_later(recipe: Any, monkeypatch: Any, capsys: Any) -> None:
-    local = recipe("local", RETRY_PERIOD_S=0.0)
+def test_local_waits_for_an_agent_that_starts_later(driver: Any, monkeypatch: Any, capsys: Any) -> None:
+    local = driver("local", RETRY_PERIOD_S=0.0)
     endpoint = f"tcp/127.0.0.1:{free_port()}"
     config = zenoh.Config()
     for key, value in {"mode": "peer", "listen/endpoints": [endpoint], "scouting/multicast/enabled": False}.items():
@@ -303,11 +303,11 @@ def test_local_waits_for_an_agent_that_starts_later(recipe: Any, monkeypatch: An
     assert "No agent answers" in capsys.readouterr().err
 
 
-def test_a_serial_port_is_reopened_after_a_dropout(recipe: Any, tmp_path: Path, capsys: Any) -> None:
+def test_a_serial_port_is_reopened_after_a_dropout(driver: Any, tmp_path: Path, capsys: Any) -> None:
     pytest.importorskip("serial")
     link = tmp_path / "radio"
-    feeder = recipe("feeder", REOPEN_PERIOD_S=0.01)
-    lines = feeder.read_serial(str(link), lambda port: recipe("linktrack").measurements(port, {"N1": "r2"}))
+    feeder = driver("feeder", REOPEN_PERIOD_S=0.01)
+    lines = feeder.read_serial(str(link), lambda port: driver("linktrack").measurements(port, {"N1": "r2"}))
     with closing(lines):
         for meters in (2, 3):
             with LinkTrack(node_frame(5, [(0, 1, 1000 * meters)])) as module:
@@ -318,11 +318,11 @@ def test_a_serial_port_is_reopened_after_a_dropout(recipe: Any, tmp_path: Path, 
 
 
 @pytest.mark.parametrize(("uptime", "step"), [(16_776.0, 0.0), (60.0, 45.0), (60.0, -3600.0)])
-def test_crazyflie_stays_on_the_clock_of_the_computer(recipe: Any, uptime: float, step: float) -> None:
+def test_crazyflie_stays_on_the_clock_of_the_computer(driver: Any, uptime: float, step: float) -> None:
     pytest.importorskip("cflib")
     now = 0.0
     clocks = SimpleNamespace(monotonic=lambda: now, time=lambda: 1e9 + now + step * (now >= 2))
-    crazyflie = recipe("crazyflie", time=clocks)
+    crazyflie = driver("crazyflie", time=clocks)
 
     def samples() -> Iterator[Any]:
         nonlocal now

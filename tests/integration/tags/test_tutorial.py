@@ -43,11 +43,11 @@ class MaUwb(SerialDevice):
 @pytest.mark.parametrize("agent", ["badge", "world"])
 def test_the_tutorial_reaches_a_live_position(agent, tmp_path):
     pytest.importorskip("serial")
-    ((recipe, command),) = re.findall(rf"^python (.*) \|\n +(dgorl agent --robot {agent} .*)$", PAGE, re.MULTILINE)
+    ((driver, command),) = re.findall(rf"^python (.*) \|\n +(dgorl agent --robot {agent} .*)$", PAGE, re.MULTILINE)
     loopback = {"multicast": False, "addresses": {agent: f"tcp/127.0.0.1:{free_port()}"}}
     (tmp_path / "site.yaml").write_text(yaml.safe_dump(SITE | {"robots": [agent], "transport": loopback}))
     with MaUwb() as board:
-        arguments = [sys.executable, *shlex.split(recipe.replace("/dev/ttyACM0", board.path))]
+        arguments = [sys.executable, *shlex.split(driver.replace("/dev/ttyACM0", board.path))]
         with (
             subprocess.Popen(arguments, cwd=ROOT, stdout=subprocess.PIPE) as radio,
             subprocess.Popen(

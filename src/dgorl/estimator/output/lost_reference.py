@@ -1,7 +1,7 @@
 """Propagates the team frame while its reference robot is silent, and until it is located again after its return.
 
 The estimate at the end of the reference's odometry gives every robot that it tracked a pose in the frame. From this
-*succession* on, the odometry of the first of them by name takes the place of the reference's. A succession is computed
+*failover* on, the odometry of the first of them by name takes the place of the reference's. A failover is computed
 from a cached checkpoint when it is first needed, so it does not depend on the times of earlier updates.
 """
 
@@ -47,7 +47,7 @@ PastUpdate = Callable[[float], tuple[MeasurementView, TeamNow, Sensors]]
 
 
 class _Path(NamedTuple):
-    """A robot's odometry from a succession, at which its pose relative to the reference was ``start``, to ``keyframe``.
+    """A robot's odometry from a failover, at which its pose relative to the reference was ``start``, to ``keyframe``.
 
     ``calibrations`` (K, 13) holds the estimated calibration, followed by one for each direction of its uncertainty.
     ``poses`` (K, 3) are the motions that they give. ``noise`` (3, 3) is the covariance of the first as a left
@@ -75,14 +75,14 @@ class _Path(NamedTuple):
         return self._replace(keyframe=keyframe, poses=np.array([chain[-1] for chain in chains]), noise=noise)
 
     def step_to(self, core: _core.Segment, now: float, motion: Array) -> Step:
-        """Return the motion from the succession to ``now`` seconds, without the noise of missing odometry."""
+        """Return the motion from the failover to ``now`` seconds, without the noise of missing odometry."""
         path = self.advance(core, core.newest(now))
         pose = _core.propagate([core], now, motion, path.poses[:1], _CERTAIN, self.calibrations[:1])[0][0]
         errors = se2.log(se2.compose(path.poses[1:], se2.inverse(path.poses[0])))
         return Step(pose, move_covariance(path.noise + errors.T @ errors, pose))
 
 
-class _Succession(NamedTuple):
+class _Failover(NamedTuple):
     """The reference's ``pose`` (3,) in the team frame at ``stamp`` seconds, with the counters of that time."""
 
     reference: str
@@ -93,24 +93,24 @@ class _Succession(NamedTuple):
     jumps: Mapping[tuple[str, str], int]
 
 
-class Successions:
-    """The successions of one estimator's team frame."""
+class Failovers:
+    """The failovers of one estimator's team frame."""
 
     def __init__(self, view: MeasurementView, past_update: PastUpdate) -> None:
         self._view = view
         self._past_update = past_update
-        self._cached: dict[float, _Succession | None] = {}
-        self._settled: _Succession | None = None
-        """The succession that applied at ``_settled_at`` seconds. No later data can change it."""
+        self._cached: dict[float, _Failover | None] = {}
+        self._settled: _Failover | None = None
+        """The failover that applied at ``_settled_at`` seconds. No later data can change it."""
         self._settled_at = -inf
 
     def invalidate(self, since: float) -> None:
-        """Discard the successions that depend on data that changed at or after ``since`` seconds."""
+        """Discard the failovers that depend on data that changed at or after ``since`` seconds."""
         if self._cached:
             self._cached = {stamp: each for stamp, each in self._cached.items() if stamp < since}
 
     def settle(self, frame: TeamFrame, settled: float, before: float) -> None:
-        """Keep the succession that applies at ``settled`` seconds, because the data up to ``before`` is dropped."""
+        """Keep the failover that applies at ``settled`` seconds, because the data up to ``before`` is dropped."""
         found = self._find(frame, settled)
         self._settled_at = settled
         oldest = settled - STORE.missing_odometry_s
@@ -129,10 +129,10 @@ class Successions:
         view = self._view
         ego = estimate.robot
         now = estimate.stamp
-        if (succession := self._in_force(frame, team, now)) is None or ego == succession.reference:
+        if (failover := self._in_force(frame, team, now)) is None or ego == failover.reference:
             return None
         located = located_by_odometry(estimate)
-        for key, path in succession.paths.items():
+        for key, path in failover.paths.items():
             segment = current_segment(view, key.robot, now)
             name = key.robot
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
@@ -141,11 +141,11 @@ class Successions:
                 last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, view.motion))
             else:
                 last = step_from(estimate[name], cancelling_noise(view, team, segment, now))
-            jumps = succession.frame_jumps + count_relocalizations(succession.jumps, ego, succession.reference)
-            jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(succession.jumps, ego, name)
+            jumps = failover.frame_jumps + count_relocalizations(failover.jumps, ego, failover.reference)
+            jumps += count_relocalizations(team.jumps, ego, name) - count_relocalizations(failover.jumps, ego, name)
             steps = [path.start, path.step_to(segment.core, now, view.motion), last]
-            is_shared = bool(located - {succession.reference} - view.configuration.beacons.keys())
-            return partial(_propagated_pose, succession, name, jumps, steps, view.configuration.status, is_shared)
+            is_shared = bool(located - {failover.reference} - view.configuration.beacons.keys())
+            return partial(_propagated_pose, failover, name, jumps, steps, view.configuration.status, is_shared)
         return None
 
     def excludes(self, frame: TeamFrame, team: TeamNow, estimate: Estimate) -> bool:
@@ -157,17 +157,17 @@ class Successions:
         others = {each.key.robot for each in segments if each is not None and each.key in found.paths}
         return bool(others) and others.isdisjoint(located_by_odometry(estimate))
 
-    def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Succession | None:
-        """Return the succession that applies at ``now`` seconds, unless the reference has returned and is merged."""
-        if (succession := self._find(frame, now)) is None:
+    def _in_force(self, frame: TeamFrame, team: TeamNow, now: float) -> _Failover | None:
+        """Return the failover that applies at ``now`` seconds, unless the reference has returned and is merged."""
+        if (failover := self._find(frame, now)) is None:
             return None
-        returned = current_segment(self._view, succession.reference, now)
+        returned = current_segment(self._view, failover.reference, now)
         if returned and not is_missing(returned, now) and any(returned.key in each.members for each in team.merged):
             return None
-        return succession
+        return failover
 
-    def _find(self, frame: TeamFrame, now: float) -> _Succession | None:
-        """Return the newest succession before ``now`` seconds, unless the reference has since been back for long."""
+    def _find(self, frame: TeamFrame, now: float) -> _Failover | None:
+        """Return the newest failover before ``now`` seconds, unless the reference has since been back for long."""
         reference = frame.reference(self._view)
         if frame.is_world(self._view, now) or reference is None or reference not in self._view.trajectories:
             return None
@@ -178,15 +178,15 @@ class Successions:
                 break
             if segment is not segments[-1] or is_missing(segment, now):
                 if end not in self._cached:
-                    self._cached[end] = self._choose_successors(frame, segment, end)
+                    self._cached[end] = self._fail_over(frame, segment, end)
                 if (found := self._cached[end]) is not None:
                     return found
             if end - segment.key.begin > OUTPUT.reference_return_s:
                 return None
         return self._settled
 
-    def _choose_successors(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Succession | None:
-        """Return the succession at the end of one of the reference's segments, or None if it tracked nobody."""
+    def _fail_over(self, frame: TeamFrame, reference: Segment, stamp: float) -> _Failover | None:
+        """Return the failover at the end of one of the reference's segments, or None if it tracked nobody."""
         view, team, sensors = self._past_update(stamp)
         name = reference.key.robot
         paths = {}
@@ -207,7 +207,7 @@ class Successions:
                 keyframe = segment.core.newest(stamp)
                 paths[segment.key] = _Path(start, calibrations, np.outer(factors, factors), keyframe, poses, _CERTAIN)
         jumps = frame.count_jumps(self._view, team, estimate)
-        return _Succession(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
+        return _Failover(name, stamp, carrier.pose, paths, jumps, team.jumps) if paths else None
 
 
 def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configuration) -> Array:
@@ -218,7 +218,7 @@ def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configurat
 
 
 def _propagated_pose(
-    succession: _Succession, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
+    failover: _Failover, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
 ) -> TeamPose | TeamFrameStatus:
     """Compose the steps from the reference to the ego through the odometry of ``robot``.
 
@@ -226,4 +226,4 @@ def _propagated_pose(
     """
     if not is_tracked(*compose_steps(steps[-1:] if is_shared else steps)[:2], limits):
         return TeamFrameStatus.UNCERTAIN
-    return compose_team_pose(f"{succession.reference}/odom", jumps, None, succession.pose, steps, robot)
+    return compose_team_pose(f"{failover.reference}/odom", jumps, None, failover.pose, steps, robot)
