@@ -51,9 +51,7 @@ Site::Site(const ObstacleStatistics& statistics_, std::shared_ptr<const Obstacle
     for (const Pose& start : starts) {
       const Vector2 end = start.transform({kLengthStep * static_cast<double>(k), 0.0});
       if (!map->is_free(end)) continue;
-      const int count = map->count_between(start.position(), end);
-      if (count > statistics.most_heard_obstacles) continue;
-      sum += count;
+      sum += map->count_between(start.position(), end);
       ++links;
     }
     mean_counts[k] = sum / links;
@@ -63,8 +61,12 @@ Site::Site(const ObstacleStatistics& statistics_, std::shared_ptr<const Obstacle
 Obstacles Site::along(double length) const {
   const double steps = std::fmin(length / kLengthStep, static_cast<double>(mean_counts.size() - 1));
   const std::size_t k = std::min(static_cast<std::size_t>(steps), mean_counts.size() - 2);
+  const double on_map =
+      mean_counts[k] + (steps - static_cast<double>(k)) * (mean_counts[k + 1] - mean_counts[k]);
+  const double heard =
+      std::clamp((length - statistics.clear_length_m) / statistics.spacing_m, 0.0, statistics.largest_count);
   Obstacles out;
-  out.count = mean_counts[k] + (steps - static_cast<double>(k)) * (mean_counts[k + 1] - mean_counts[k]);
+  out.count = std::min(on_map, heard);
   out.spread = statistics.unmapped_spread * out.count;
   out.travel = statistics.unmapped_travel_m;
   return out;

@@ -3,7 +3,7 @@
 // Each of the n obstacles on a link lengthens its range by a random excess. The mean excess of one obstacle
 // is a calibration parameter of the site (see excess.hpp). The rest changes with the travel of the link's
 // ends, and not with time. A map gives n if the world positions of both ends are known. Otherwise n is the
-// mean over the links of that length on the map.
+// mean over the links of that length on the map, up to what a radio still hears.
 #pragma once
 
 #include <array>
@@ -18,8 +18,8 @@ namespace dgorl {
 #define DGORL_OBSTACLE_STATISTICS(X) \
   X(excess_m) X(excess_log_sigma) X(excess_sigma_m) X(excess_sigma_share) X(excess_memory) \
   X(excess_travel_m) X(mapped_spread) X(mapped_travel_m) X(blur_m) X(largest_sigma_m) \
-  X(most_heard_obstacles) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
-  X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \
+  X(clear_length_m) X(spacing_m) X(unmapped_spread) X(unmapped_travel_m) X(longest_run) \
+  X(largest_count) X(longest_searched_run) X(matched_length_m) X(matching_travel_m) X(contact_cost) \
   X(map_failure_share) X(map_failure_samples) X(map_failure_memory_m)
 // clang-format on
 
@@ -53,7 +53,7 @@ struct Site {
 
   ObstacleStatistics statistics = {};
   std::shared_ptr<const ObstacleGrid> map;
-  std::array<double, 12> mean_counts = {};  // on the links that a radio can hear, by evenly spaced lengths
+  std::array<double, 12> mean_counts = {};  // on the links of the map, by evenly spaced lengths
 
   // Returns the obstacles on a link of which only the length [m] is known.
   Obstacles along(double length) const;

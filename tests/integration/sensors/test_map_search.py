@@ -190,7 +190,7 @@ def judge(log, now, pose, *, waited_s=0.0):
 
 
 def test_even_the_true_pose_waits_while_the_path_is_short():
-    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [Refusal.SHORT_PATH]
+    assert judge(drive(ROUTE, corridors(ROUTE, TWIN), excess_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [Refusal.UNLIKELY_ON_MAP]
 
 
 def test_the_wait_for_a_longer_path_ends():

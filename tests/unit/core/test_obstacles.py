@@ -66,12 +66,12 @@ def test_a_link_without_world_poses_meets_nothing_in_an_empty_hall():
 def test_a_link_without_world_poses_has_the_mean_count_of_the_map():
     """As for Buffon's needle, a link of length L crosses 2 L / (π d) parallel walls that are d apart."""
     cells = np.zeros((2000, 2000), np.uint8)
-    cells[:, ::100] = OCCUPIED
+    cells[:, ::200] = OCCUPIED
     rows = OccupancyMap.from_cells(cells, 0.1, (0.0, 0.0, 0.0))
-    for length in (4.5, 15.0):
-        assert count_by_length(rows, length) == pytest.approx(2 * length / (pi * 10.0), abs=0.08)
+    for length in (7.5, 15.0):
+        assert count_by_length(rows, length) == pytest.approx(2 * length / (pi * 20.0), abs=0.08)
 
 
 def test_links_that_no_radio_hears_do_not_count():
     walls = map_of(*((x, 0, x + 0.1, 10) for x in range(1, 20)))
-    assert 1.0 < count_by_length(walls, 18.0) <= STATISTICS.obstacles.most_heard_obstacles
+    assert count_by_length(walls, 18.0) == STATISTICS.obstacles.largest_count

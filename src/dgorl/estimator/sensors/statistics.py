@@ -364,9 +364,13 @@ class ObstacleStatistics:
     """The σ by which the rays scatter around each antenna, for errors of the map and of the poses."""
     largest_sigma_m: float = 3.0  # chosen
     """A world position that is less certain could lie in another aisle, so the map does not apply to it."""
-    most_heard_obstacles: float = 3.0  # chosen
-    """Without a world pose, a link has the map's mean number of obstacles for its length. A link through more than
-    these does not count, because a long range arrives only through few obstacles, as along an aisle.
+    clear_length_m: float = 3.0  # chosen
+    spacing_m: float = 10.0  # chosen
+    largest_count: float = 1.0  # chosen
+    """Without a world pose, a link has the map's mean number of obstacles for its length, within these limits.
+
+    It is clear up to the first length, and then meets at most one obstacle in the second, up to that count. A long
+    range arrives only through few obstacles, as along an aisle.
     """
     unmapped_spread: float = 3.0  # chosen
     unmapped_travel_m: float = 12.0  # chosen

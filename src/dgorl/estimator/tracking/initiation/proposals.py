@@ -67,9 +67,8 @@ class Refusal(Enum):
     UNDETERMINED = "the measurements leave a pose undetermined"
     STRAYED = "the handover to the tracker ends far from them"
     TOO_UNCERTAIN = "they are too uncertain"
-    SHORT_PATH = "the path is too short to be checked on the site map"
+    SHORT_PATH = "the path is too short to be checked on the site map"  # Only pickled events of 0.11.0 have it.
     UNLIKELY_ON_MAP = "the particles on the site map lie elsewhere"
-    """Only the pickled events of release 0.11.0 have this."""
 
 
 class Accuracy(NamedTuple):

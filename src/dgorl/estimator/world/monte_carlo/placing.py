@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Mapping, Set
 from dataclasses import replace
-from math import inf
 
 import numpy as np
 
@@ -20,7 +19,6 @@ from dgorl.estimator.world.fixes.merging import propose_world_pose
 from dgorl.estimator.world.frame import find_track_of
 from dgorl.estimator.world.monte_carlo.clouds import Candidate, MapSearch
 from dgorl.estimator.world.monte_carlo.tuning import MAP_SEARCH
-from dgorl.estimator.world.walls.fit import measure_length
 
 Searches = Mapping[SegmentKey, MapSearch]
 
@@ -28,19 +26,21 @@ Searches = Mapping[SegmentKey, MapSearch]
 def passes_map(searches: Searches, component: Component, step: Step) -> bool:
     """Return whether the new world poses of stage 2 are free of an NLOS bias that it cannot know, or report that.
 
-    Stage 2 does not know the walls on a link. Until the ends of that link have moved, it has seen only one bias, which
-    passes for a distance or a heading. Such poses wait for the particles' consent, for at most ``history_s``.
+    Stage 2 does not know the walls on a link, and takes their bias for a distance or a heading. It knows more than the
+    particles only from the ranges between newcomers, once these have driven far enough to meet several biases. Any
+    other pose behind walls waits for the particles' consent, for at most ``history_s``.
     """
     judges = {key: each for key, each in searches.items() if _can_judge(each, component, key, step.now)}
-    links = [(key, peer) for key in judges for peer in _find_ranged(step, component, key) if peer not in searches]
-    travel_m = max((_measure_travel(component, pair) for pair in links), default=inf)
-    if travel_m >= MAP_SEARCH.trusted_travel_m:
+    travel_m = max((each.cloud.travel for each in judges.values() if each.cloud is not None), default=0.0)
+    if len(searches.keys() & component.segments) > 1 and travel_m >= MAP_SEARCH.trusted_travel_m:
         return True
+    links = ((key, peer) for key in judges for peer in _find_ranged(step, component, key) if peer not in searches)
     blocked = {key for key, peer in links if _may_be_blocked(step, component, judges[key], key, peer)}
-    refused = [key for key in blocked if _measure_support(judges[key], component, key) < MAP_SEARCH.placing_share]
+    shares = {key: _measure_support(judges[key], component, key) for key in blocked}
+    refused = [key for key, share in shares.items() if share < MAP_SEARCH.placing_share]
     if refused:
-        numbers = {"travel_m": travel_m, "limit_m": MAP_SEARCH.trusted_travel_m}
-        refuse(Origin.SEARCH, refused, step.now, Refusal.SHORT_PATH, **numbers)
+        numbers = {"probability": min(shares.values()), "limit": MAP_SEARCH.placing_share}
+        refuse(Origin.SEARCH, refused, step.now, Refusal.UNLIKELY_ON_MAP, **numbers)
     return not refused
 
 
@@ -59,11 +59,6 @@ def _find_ranged(step: Step, component: Component, key: SegmentKey) -> list[Segm
         return []
     names = tables["range"].core.partners(key.robot, step.low, step.now)
     return [each for each in component.segments if each.robot in names]
-
-
-def _measure_travel(component: Component, keys: Iterable[SegmentKey]) -> float:
-    """Return how far some members have traveled together, in meters."""
-    return sum(measure_length(np.asarray(component.sequences[key].poses @ (1, 1j, 0))) for key in keys)
 
 
 def _may_be_blocked(step: Step, component: Component, search: MapSearch, key: SegmentKey, peer: SegmentKey) -> bool:

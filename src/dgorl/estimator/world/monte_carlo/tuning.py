@@ -76,7 +76,7 @@ class MapSearchTuning:
     least_sigmas: tuple[float, float, float] = (0.075, 0.075, 0.01)
     """In meters and radians. They are added to the σ of that pose, because the particles take the map for exact."""
     trusted_travel_m: float = 5.0
-    """Once the ends of a link have traveled this far together, it has met several NLOS biases."""
+    """Once a robot has driven this far, its links have met several NLOS biases."""
 
 
 MAP_SEARCH = MapSearchTuning()
