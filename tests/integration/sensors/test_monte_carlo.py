@@ -189,22 +189,22 @@ def judge(log, now, pose, *, waited_s=0.0):
     return found[now]
 
 
-def test_even_the_true_pose_waits_while_the_path_is_short():
+def test_even_the_true_pose_behind_walls_waits_for_the_particles():
     assert judge(drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0), 5.0, (4.5, 2.0, 0.0)) == [
         Refusal.UNLIKELY_ON_MAP
     ]
 
 
-def test_the_wait_for_a_longer_path_ends():
+def test_the_wait_for_the_particles_ends():
     assert judge(drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0), 5.0, (4.5, 2.0, 0.0), waited_s=31.0) == []
 
 
-def test_a_short_path_does_not_wait_in_an_empty_hall():
+def test_a_pose_does_not_wait_in_an_empty_hall():
     hall = OccupancyMap.from_cells(np.full((200, 800), FREE, np.uint8), CELL_M, (0.0, 0.0, 0.0))
     assert judge(drive(ROUTE, hall, nlos_bias_m=0.0), 5.0, (4.5, 2.0, 0.0)) == []
 
 
-def test_a_short_path_does_not_wait_if_bearings_locate_the_robot():
+def test_a_pose_does_not_wait_if_bearings_locate_the_robot():
     log = drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0)
     bearings = [Bearing("r1", "r2", t, atan2(-7.0, 0.5 * t), 0.03) for t in (1.0, 2.0, 3.0, 4.0)]
     assert judge(replace(log, measurements=in_order([*log.measurements, *bearings])), 5.0, (4.5, 2.0, 0.0)) == []

@@ -117,9 +117,8 @@ def rule_on_pose(step: Step, world: Track | None, key: SegmentKey, records: Pose
     numbers = {}
     initiation = Initiation.REPLACES
     validation = validate(records, key, is_surveyed=world.fix_tests.is_surveyed)
-    if judge(records[key].without(Witness.OPERATOR)) is WorldStatus.USABLE and not _is_only_attempt(
-        world, key, records
-    ):
+    is_usable = judge(records[key].without(Witness.OPERATOR)) is WorldStatus.USABLE
+    if is_usable and not _is_only_attempt(world, key, records):
         compared = _compare(step, world, key, fix)
         if compared.has_heading:
             numbers = {"chi_square": compared.chi_square, "limit": FIXES.agreeing_chi_square}
