@@ -62,7 +62,8 @@ SWITCHES: Mapping[str, Switch] = {
     ),
     "gyro": Switch(
         "The gyro checks",
-        dict.fromkeys(("sensors.gyro:GyroCheck.after", "sensors.gyro:GyroRun.compared"), _argument(0)),
+        dict.fromkeys(("sensors.gyro:GyroCheck.after", "sensors.gyro:GyroRun.compared"), _argument(0))
+        | {"sensors.gyro:GyroDoubt.after": lambda doubt, _: (doubt, 0.0)},
         ("gyro",),
     ),
     "beacon": _veto("The veto of a beacon's flip", "_make_beacon_flip_test", _always(_always(False)), ("beacon",)),
@@ -89,7 +90,10 @@ SWITCHES: Mapping[str, Switch] = {
         ("reversed_fixes",),
     ),
     "split": Switch(
-        "Splitting", {"tracking.tuning:TRACKING.split_sigma_m": inf}, ("parting",), "pipeline.steps.split:find_groups"
+        "Splitting components",
+        {"tracking.tuning:TRACKING.split_sigma_m": inf},
+        ("parting",),
+        "pipeline.steps.split:find_groups",
     ),
     "initiation": Switch(
         "The widening in track initiation",
@@ -106,7 +110,7 @@ SWITCHES: Mapping[str, Switch] = {
         "tracking.track:excess_of",
     ),
     "tempering": Switch("Tempering", {f"{FILTER}.tempering": 1.0}, ("lanes", "racks")),
-    "splitting": Switch("Splitting", {f"{FILTER}.largest_second_order_m": inf}, ("lanes", "tags", "beacon")),
+    "splitting": Switch("Splitting hypotheses", {f"{FILTER}.largest_second_order_m": inf}, ("lanes", "tags", "beacon")),
     "tags": Switch("The checks of tags", {"output.world_view:estimate_tag": _estimate_unchecked_tag}, ("anchors",)),
     "bounds": Switch(
         "Range bounds", {"output.view:RobotView._with_range_bounds": _always({})}, ("kidnapped", "wrong_start")

@@ -6,12 +6,11 @@ from collections.abc import Set
 from dataclasses import replace
 from math import inf
 
-from dgorl.estimate import Witness, WorldStatus
+from dgorl.estimate import Witness
 from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
 from dgorl.estimator.integrity.life_cycle.sources import SourceState
 from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
-from dgorl.estimator.integrity.verdicts import judge
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -88,17 +87,16 @@ def find_map_faults(world: WorldFrame) -> list[SensorFault]:
     for key, path in sorted(world.paths.items()):
         if path.outside_since < inf:
             faults.append(outside_map(key.robot, path.outside_since))
-        record = PoseRecord(tuple(world.records[key].by(Witness.WALLS)))
-        if not (places := list_places(record)):
+        record = world.records[key]
+        crossings = tuple(each for each in record.findings if each.place is not None)
+        if not crossings:
             continue
-        since = next(each.stamp for each in record.findings if each.place is not None)
+        since = crossings[0].stamp
+        stance = record.stance_of(Witness.WALLS)
         has_fixes = len(path.trail) > 0
-        status = judge(record)
-        if status is WorldStatus.NO_POSE:
-            faults.append(pose_withdrawn(key.robot, since, places))
-        elif (
-            has_fixes or record.without(Witness.WALLS, Stance.REFUTES_FRAME).stance_of(Witness.WALLS) is Stance.REFUTES
-        ):
-            facts = {"has_fixes": has_fixes, "is_stopped": status is WorldStatus.MAP_DISPUTED}
-            faults.append(map_disagrees(key.robot, since, places, path.fitting_shift, **facts))
+        if stance is Stance.REFUTES:
+            faults.append(pose_withdrawn(key.robot, since, list_places(record)))
+        elif has_fixes or PoseRecord(crossings).stance_of(Witness.WALLS) is Stance.REFUTES:
+            facts = {"has_fixes": has_fixes, "is_stopped": stance is Stance.REFUTES_FRAME}
+            faults.append(map_disagrees(key.robot, since, list_places(record), path.fitting_shift, **facts))
     return faults
