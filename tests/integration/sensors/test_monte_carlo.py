@@ -1,6 +1,7 @@
 """A robot without a pose drives along corridors. The fix of r1, which stands in a dock, gives the world frame."""
 
 from dataclasses import replace
+from functools import reduce
 from itertools import pairwise
 from math import atan2, dist, pi, remainder, tau
 from pathlib import Path
@@ -9,9 +10,11 @@ import numpy as np
 import pytest
 
 import dgorl
-from dgorl import Bearing, Fix, Log, Odometry, Range, se2
+from dgorl import Bearing, Fix, Log, Odometry, Range, Witness, se2
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
+from dgorl.estimator.integrity.life_cycle.robots import Evidence
+from dgorl.estimator.integrity.record import Finding, Stance
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map
 from dgorl.estimator.store.segments import WORLD_KEY
@@ -22,6 +25,7 @@ from dgorl.estimator.world.monte_carlo.placing import passes_map
 from dgorl.logs.log import in_order
 from dgorl.measurements import known_at
 from dgorl.occupancy.grid import FREE, OCCUPIED, OccupancyMap
+from dgorl.replay import replay
 
 STEP_S = 0.5
 CELL_M = 0.05
@@ -103,6 +107,31 @@ def test_a_path_that_fits_twice_gives_two_candidates_and_no_pose():
 @pytest.mark.parametrize("route", [ROUTE, TWIN])
 def test_a_range_through_a_heavy_wall_chooses_between_them(route):
     assert_is_found(drive(route, corridors(ROUTE, TWIN), nlos_bias_m=1.0))
+
+
+def dispute(checkpoint, key):
+    records = checkpoint.world.records
+    disputed = records[key].adding(Finding(Witness.OPERATOR, Stance.REFUTES, checkpoint.stamp))
+    return replace(checkpoint, world=replace(checkpoint.world, records=records.updated({key: disputed})))
+
+
+def suspect(checkpoint, key):
+    return replace(checkpoint, robots=checkpoint.robots.after(Evidence.FAULT, [key], checkpoint.stamp))
+
+
+@pytest.mark.parametrize("doubt", [dispute, suspect])
+def test_a_range_to_a_doubted_peer_does_not_choose_between_them(doubt, monkeypatch):
+    def locate(checkpoint, step, failures):
+        """Only the particles see the doubt, so that r1 keeps its pose."""
+        doubted = reduce(doubt, select_in_world(checkpoint.tracks), checkpoint)
+        return replace(localize_on_map(doubted, step, failures), world=checkpoint.world, robots=checkpoint.robots)
+
+    monkeypatch.setattr("dgorl.estimator.pipeline.algorithm_3.localize_on_map", locate)
+    monkeypatch.setattr("dgorl.estimator.pipeline.algorithm_3.search_and_merge", lambda checkpoint, *_: checkpoint)
+    estimates = estimates_of(drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0), period=5.0)
+    assert all(each.team_pose is None for each in estimates)
+    found = sorted(each.pose[0] for each in estimates[-1].world_verdict.candidates if each.probability > 0.02)
+    assert found == pytest.approx([ROUTE[-1][0], TWIN[-1][0]], abs=0.5)
 
 
 def test_a_path_that_fits_nowhere_gives_no_pose():
@@ -208,3 +237,10 @@ def test_a_pose_does_not_wait_if_bearings_locate_the_robot():
     log = drive(ROUTE, corridors(ROUTE, TWIN), nlos_bias_m=1.0)
     bearings = [Bearing("r1", "r2", t, atan2(-7.0, 0.5 * t), 0.03) for t in (1.0, 2.0, 3.0, 4.0)]
     assert judge(replace(log, measurements=in_order([*log.measurements, *bearings])), 5.0, (4.5, 2.0, 0.0)) == []
+
+
+def test_a_robot_that_the_particles_place_joins_the_one_track_of_the_world():
+    log = drive(ROUTE, corridors(ROUTE))
+    updates = replay(log, log.settings({"period": 5.0}), initial="unknown")
+    tracks = next(updates.checkpoint.tracks for each in updates if each.estimates["r2"].team_pose is not None)
+    assert [[key.robot for key in track.members] for track in tracks] == [["r1", "r2", "world"]]

@@ -192,3 +192,7 @@ def test_the_ranges_are_the_anchors_on_a_surveyed_site():
     links = {R1: LinkSupport(NOW, anchor_at=NOW, peer_at=20.0, is_agreed=True)}
     assert hear(FixTests(links=links)).findings == (Finding(ANCHORS, SUPPORTS, NOW),)
     assert list_objections(hear(FixTests(is_surveyed=True, links=links), inconsistent=[R1])) == (ANCHORS,)
+
+
+def test_nothing_is_validated_without_any_finding():
+    assert validate(PoseRecords(), R1, is_surveyed=False) == Validation() == (False, False, False)

@@ -10,7 +10,7 @@ import pytest
 
 from dgorl import Localizer, Scenario, simulate
 from dgorl.configuration import Configuration, Radio
-from dgorl.estimator.output.calibration import calibration_of
+from dgorl.estimator.output.calibration import _name_odometry, calibration_of
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import Calibration, Parameter, ParameterEvidence, prior_covariance
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
@@ -75,3 +75,8 @@ def test_an_estimate_with_noise_levels_but_no_parameters_converts_to_json() -> N
     assert calibration["parameters"] == []
     assert calibration["noise"]
     assert "covariance" not in calibration
+
+
+@pytest.mark.parametrize(("factor", "name"), [(0.3, "generic"), (2.0, "poor"), (4.0, "very_poor"), (50.0, "very_poor")])
+def test_each_doubling_of_the_noise_names_a_worse_odometry_type_up_to_the_worst(factor: float, name: str) -> None:
+    assert _name_odometry(Configuration(), "r1", factor) == name

@@ -91,3 +91,13 @@ def test_the_estimates_must_be_a_mapping_by_robot_name():
         with pytest.raises(TypeError, match=r"estimates of several robots by name, .* not (list|PeerEstimate)"):
             chain(wrong, "a", "b")
     assert chain({"a": single}, "a", "b") is single["b"]
+
+
+def test_timestamps_may_differ_by_one_millisecond():
+    def chain_apart(seconds):
+        team = {name: Estimate(name, stamp, {}, {}, lambda: None) for name, stamp in (("a", 1.0), ("b", 1.0 + seconds))}
+        return chain(team, "a", "b")
+
+    assert chain_apart(0.0009).status is Status.ISOLATED
+    with pytest.raises(ValueError, match="must share one timestamp"):
+        chain_apart(0.0011)

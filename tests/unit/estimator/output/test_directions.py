@@ -116,3 +116,9 @@ def test_one_curved_path_resolves_the_flip_ambiguity() -> None:
     line, arc = np.outer(np.arange(9.0), [1.0, 0.0]), np.array([[t, t * t / 9] for t in range(9)])
     assert mirror_fits([line, line + 3, line @ se2.rotation(1.0).T], [0.01] * 3)
     assert not mirror_fits([line, line + 3, arc], [0.01] * 3)
+
+
+@pytest.mark.parametrize("pose", [(8.0, 0.0, 0.3), (-3.0, 7.0, 2.0)])
+def test_an_uncertain_heading_does_not_count_against_tighter_limits_of_the_position(pose: tuple[float, ...]) -> None:
+    found = weak_directions("r1", pose, covariance(np.array(pose), 0.01, 0.01, 1.0), 0.1, 0.5)
+    assert found == ("its heading",)

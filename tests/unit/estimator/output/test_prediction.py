@@ -11,10 +11,24 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Displacement, Localizer, Odometry, ReasonCode, Scenario, Status, YawRate, se2, simulate
+from dgorl import (
+    Configuration,
+    Displacement,
+    Fix,
+    Localizer,
+    Odometry,
+    ReasonCode,
+    Scenario,
+    Status,
+    YawRate,
+    se2,
+    simulate,
+)
+from dgorl.estimator.output.prediction import relative_velocity, twist_of
 from dgorl.estimator.output.reasons import because
 from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.measurements import Start, known_at, start_priors
+from tests.support.steps import driving
 
 
 @pytest.fixture
@@ -203,3 +217,33 @@ def test_every_reason_code_has_a_text_and_is_documented(code):
     reason = because(code, robot="r1", other="r2", directions="its heading", **numbers)
     assert bool(reason.text) is (code is not ReasonCode.NONE)
     assert f"`{code}`" in (Path(__file__).parents[4] / "docs/reference/statuses.md").read_text("utf-8")
+
+
+def test_a_peer_s_twist_is_recovered_from_its_relative_velocity():
+    pose, own, peer = np.array([3.0, -1.0, 2.0]), (0.4, 0.1, 0.2), (0.3, -0.2, -0.5)
+    assert twist_of(pose, relative_velocity(pose, own, peer), own) == pytest.approx(peer)
+
+
+def test_a_prediction_that_lowers_a_status_says_for_how_long_and_what_to_do(localizer):
+    localizer.update(5.0)
+    late, lost = (localizer.predict(now)["r2"] for now in (9.0, 20.0))
+    assert (late.reason_code, lost.reason_code) == (ReasonCode.OWN_ODOMETRY_LATE, ReasonCode.ODOMETRY_TIMEOUT)
+    for peer, robot, seconds in ((late, "r1", 4.0), (lost, "r2", 15.0)):
+        expected = because(peer.reason_code, robot=robot, seconds=seconds)
+        assert (peer.reason, peer.resolve_by) == (expected.text, expected.remedy)
+
+
+def test_a_short_prediction_barely_changes_the_covariance_of_the_team_pose():
+    localizer = Localizer("r1")
+    for measurement in (Fix("r1", 0.5, 3.0, 2.0, 1.0), *driving("r1", 0.0, 4.0)):
+        localizer.add(measurement)
+    known = localizer.update(3.0).team_pose
+    assert localizer.predict(3.001).team_pose.covariance == pytest.approx(known.covariance, abs=1e-4)
+
+
+def test_a_prediction_follows_late_odometry_up_to_a_gap_whose_rest_may_still_arrive():
+    localizer = started([*driving("r1", 0.0, 8.0, 0.0), *driving("peer", 0.0, 2.0, 0.0)])
+    before = localizer.update(2.0)["peer"].pose
+    for odometry in (*driving("peer", 2.0, 2.5, 0.0), *driving("peer", 6.0, 6.5, 0.0)):
+        localizer.add(odometry)
+    assert localizer.predict(6.5)["peer"].pose == pytest.approx(before)

@@ -12,6 +12,7 @@ from dgorl._core import rotate_covariance
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE, limit_to_uniform_heading
 from tests.support.driven import LOCATED, PERIOD, estimates_by_ego, log_of, update_times
+from tests.support.ellipses import ellipse
 
 STATIONARY_S = 45.0
 """r2 is stationary for this many seconds, and then follows the advice to drive in a circle."""
@@ -86,3 +87,13 @@ def test_the_covariance_is_capped_at_that_of_unknown_headings(
     )  # The subtraction leaves a rounding error.
     assert np.sqrt(np.linalg.eigvalsh(result.covariance[:2, :2])[-1]) <= 2.0 * distance + 2 * base_sigma
     assert np.linalg.eigvalsh(linear - capped)[0] > -1e-6 * np.trace(linear)
+
+
+def test_the_largest_heading_variance_is_that_of_a_uniform_angle() -> None:
+    assert pytest.approx(np.linspace(-np.pi, np.pi, 10_001).var(), rel=1e-3) == UNIFORM_ANGLE_VARIANCE
+
+
+def test_the_cap_on_a_peer_s_unknown_heading_leaves_its_position_in_the_peer_s_axes() -> None:
+    pose = np.array([3.0, -2.0, 0.6])
+    result = limit_to_uniform_heading(relative_with(pose, ellipse(0.6, heading=100.0)))
+    assert result.tangent == pytest.approx(ellipse(0.0, heading=UNIFORM_ANGLE_VARIANCE**0.5), abs=1e-6)

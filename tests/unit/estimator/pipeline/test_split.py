@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
+from dgorl.estimator.events import EventKind, collect_events
 from dgorl.estimator.integrity.life_cycle.robots import State
 from dgorl.estimator.pipeline.steps import split
 from dgorl.estimator.pipeline.steps.split import (
@@ -79,3 +80,13 @@ def test_an_older_coasting_track_is_dropped_once_newer_ones_relate_all_its_pairs
     before = replace(checkpoint, tracks=(track.without([r3]),), coasting=coasting)
     after = continue_coasting(before, [each.run(view, (), 10.0) for each in coasting], view)
     assert [each.members for each in after.coasting] == [each.members for each in coasting[:2]]
+
+
+def test_a_split_reports_the_sigma_of_the_least_certain_robot(monkeypatch):
+    checkpoint, view, (r1, r2, r3) = tracked_team()
+    monkeypatch.setattr(split, "find_groups", lambda *_: [{r1, r2, WORLD_KEY}, {r3}])
+    monkeypatch.setattr(split, "_measure_position_sigmas", lambda *_: np.array([1.0, 12.0, 3.0]))
+    with collect_events(checkpoint.stamp) as events:
+        split_components(checkpoint, view)
+    (event,) = (each for each in events if each.kind is EventKind.SPLIT)
+    assert dict(event.numbers) == {"groups": 2, "sigma_m": 12.0, "limit_m": 10.0}

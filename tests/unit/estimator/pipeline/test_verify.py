@@ -130,3 +130,9 @@ def test_a_large_team_is_verified_around_a_robot_that_is_due(seed):
     keys = [SegmentKey(f"r{k:02}", 0, 0.0) for k in range(30)]
     row = Component({key: PoseSequence(0, np.array([[k, 0.0, 0.0]])) for k, key in enumerate(keys)})
     assert set(choose_robots(row, keys[-1:], seed)) == set(keys[-8:])
+
+
+def test_a_robot_whose_odometry_has_ended_is_not_verified():
+    keys = [SegmentKey(f"r{k}", 0, 0.0) for k in range(3)]
+    paths = {key: PoseSequence(0, np.zeros((count, 3))) for key, count in zip(keys, (5, 2, 5), strict=True)}
+    assert set(choose_robots(Component(paths), keys[1:2], 0)) == {keys[0], keys[2]}
