@@ -63,6 +63,11 @@ def list_advice(summary: Mapping[str, Any]) -> Iterator[str]:
         yield f"Warning: {'; '.join(wrong)}; {CALIBRATE}."
     for section, values in summary.get("suggested_settings", {}).items():
         yield f"To use the estimate directly, put `{yaml_line({section: values})}` in a file for --config."
+    yield from list_warnings(summary)
+
+
+def list_warnings(summary: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the warnings of faults and incidents."""
     outages = [each for each in read_findings(summary, "faults") if "until" in each.data]
     yield from map(as_warning, (*outages, *find_incidents(summary)))
 

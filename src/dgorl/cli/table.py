@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from dgorl.cli.advice import as_sentences, is_explained, list_advice, list_observations
+from dgorl.cli.advice import as_sentences, is_explained, list_advice, list_observations, list_warnings
 from dgorl.cli.terminal import describe_team, plain_text, print_line
 from dgorl.configuration import tags_in
 from dgorl.evaluation.floor import describe_floor
@@ -59,8 +59,7 @@ def print_summary(summary: Mapping[str, Any], console: Console, account: Iterabl
         print_line(console, " ".join(describe_floor(summary["floor"])))
     for line in account if is_alone else (*_describe_run(summary), *account, *list_observations(summary)):
         print_line(console, line)
-    if not is_alone:
-        _print_problems(summary, console)
+    _print_problems(summary, console, is_alone=is_alone)
 
 
 def _print_world_poses(summary: Mapping[str, Any], console: Console) -> None:
@@ -132,13 +131,13 @@ def _describe_run(summary: Mapping[str, Any]) -> Iterator[str]:
         yield f"The log has no measurements between robots, so {result}."
 
 
-def _print_problems(summary: Mapping[str, Any], console: Console) -> None:
+def _print_problems(summary: Mapping[str, Any], console: Console, *, is_alone: bool) -> None:
     if failed := summary.get("internal_errors"):
         what = f"warning: an `internal_error` of the estimator has cost poses in {counted(failed, 'update')}"
         print_line(console, as_sentences(what, "please report the traceback, together with the log"))
-    if not is_explained(summary):
+    if not (is_alone or is_explained(summary)):
         _print_unlocated(summary["egos"], console)
-    for line in list_advice(summary):
+    for line in list_warnings(summary) if is_alone else list_advice(summary):
         print_line(console, line)
 
 

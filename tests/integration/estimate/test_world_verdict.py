@@ -1,5 +1,6 @@
 """One verdict says whether a world pose may be driven on. The walls, the anchors and the sources are its witnesses."""
 
+from dataclasses import replace
 from functools import cache
 from math import pi
 
@@ -7,12 +8,14 @@ import numpy as np
 import pytest
 
 from dgorl import Fix, Localizer, Odometry, Range, TeamFrameStatus, Witness, WorldStatus, localize, se2
+from dgorl.cli.main import main
 from dgorl.errors import Undetermined
 from dgorl.estimator.events import EventKind
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.tracking.initiation.proposals import Origin
 from dgorl.estimator.tracking.track import Track
 from dgorl.evaluation.records import collect
+from dgorl.logs.writer import write_folder
 from dgorl.sensing.faults import OPERATOR_POSE, SITE_MAP
 from tests.docs.pages import ROOT
 from tests.support.driven import PERIOD
@@ -285,3 +288,12 @@ def test_a_verdict_names_the_odometry_if_its_absence_stops_the_robot():
         verdict = localizer.update(now).world_verdict
         assert verdict.status is not WorldStatus.USABLE
         assert verdict.reason == "the odometry of r1 does not reach the estimator"
+
+
+def test_a_run_warns_of_the_walls_even_if_the_robot_is_alone(tmp_path, capsys):
+    log = straight_drive()
+    racks = map_of((0, 0, 20, 4.2), (0, 5.8, 20, 10), origin=ORIGIN)
+    shifted = adding(log, fixes_of(log, "r1", frame=(0.0, 2.5, 0.0)))
+    write_folder(replace(shifted, configuration={"site_map": racks}), tmp_path / "log")
+    assert main(["run", str(tmp_path / "log"), "--initial", "unknown", "--no-report", "-o", str(tmp_path / "out")]) == 0
+    assert "the site map and the fixes disagree" in " ".join(capsys.readouterr().out.split())

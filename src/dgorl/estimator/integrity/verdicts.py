@@ -18,7 +18,7 @@ class Row(NamedTuple):
     only_if_unverified: bool = False
 
     def applies_to(self, record: PoseRecord) -> bool:
-        """Return whether a record has the findings of this row."""
+        """Return whether the findings of these witnesses add up to exactly this stance."""
         is_excepted = self.only_if_unverified and not record.is_unverified
         return not is_excepted and record.stance_of(*self.witnesses) is self.stance
 

@@ -10,6 +10,7 @@ from operator import itemgetter
 from typing import Any
 
 from dgorl.configuration import Configuration
+from dgorl.io.text import nearest
 from dgorl.logs.account import KIDNAPPED
 from dgorl.logs.bags.bag import Bag
 from dgorl.logs.bags.harvest import require_topic
@@ -37,8 +38,10 @@ class RobotLifts:
         self._flags: list[_Evidence] = []
         if (source := bag_map.robots[name].lift) is None:
             return
-        if source.topic not in bag.topics:
-            account.notes.append(f"No flag shows the lifts of {name}: the bag lacks {source.topic}.")
+        lacks_namespace = any(topic.endswith(f"/{name}/{source.topic.lstrip('/')}") for topic in bag.topics)
+        if source.topic not in bag.topics and not lacks_namespace:
+            hint = nearest(source.topic, bag.topics) or "."
+            account.notes.append(f"No flag shows the lifts of {name}: the bag lacks {source.topic}{hint}")
             return
         require_topic(bag, bag_map, f"robots.{name}.lift", source.topic)
         self._read = flag_reader(bag_map, name, bag.definitions, bag.topics[source.topic].type)

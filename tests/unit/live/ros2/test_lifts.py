@@ -203,6 +203,15 @@ def test_a_wrong_field_is_refused_with_its_line(tmp_path: Path) -> None:
         read_bag(tmp_path, drive() + kidnap_status(), bag_map)
 
 
+def test_a_flag_without_its_namespace_is_refused_and_a_misspelled_one_gets_a_hint(tmp_path: Path) -> None:
+    for name in ("bare", "typo"):
+        (tmp_path / name).mkdir()
+    with pytest.raises(LogError, match=r"`robots\.r2\.lift`.*did you mean `/r2/kidnap_status`"):
+        read_bag(tmp_path / "bare", drive() + kidnap_status(), write_map(tmp_path, {"lift": "kidnap_status"}))
+    log = read_bag(tmp_path / "typo", drive() + kidnap_status(), write_map(tmp_path, {"lift": "/r2/kidnap_statu"}))
+    assert any("lacks /r2/kidnap_statu; did you mean `/r2/kidnap_status`?" in note for note in log.notes)
+
+
 def test_the_setting_changes_neither_the_teams_hash_nor_the_journal(tmp_path: Path) -> None:
     with Bench(tmp_path) as bench:
         team = bench.team(f"robots: [r1]\n{DETECT}")
