@@ -178,7 +178,8 @@ def test_every_setting_is_tried() -> None:
     names = set()
     for name, value in as_dict(Configuration()).items():
         names |= {f"{name}.{key}" for key in value} if value and isinstance(value, dict) else {name}
-    assert {name for changes in CHANGES.values() for name in changes} == names
+    of_messages = {"detect_lifts"}  # It reads an IMU's messages, which no log has. See unit/live/ros2/test_lifts.py.
+    assert {name for changes in CHANGES.values() for name in changes} == names - of_messages
 
 
 @pytest.mark.long
