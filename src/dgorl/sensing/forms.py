@@ -218,6 +218,8 @@ class FormCheck:
         turns_agree = abs(block.turn - block.twist_turn) < _TUNING.tolerance[1] + _TUNING.tolerance_share * turn
         defect: Defect | None = Defect.UNEXPLAINED
         if error < allowed and turns_agree:
+            if not (block.twist_chord or block.twist_turn):
+                return  # Twists that are never filled in fit a small motion too.
             defect = None
         elif not (block.twist_chord if turns_agree else block.twist_turn):
             defect = Defect.NO_TWISTS

@@ -181,3 +181,11 @@ def test_sound_poses_bridge_a_gap_in_the_twists_beside_them(tmp_path, positions,
 def test_neither_form_is_called_unused(tmp_path):
     assert not [note for note in read(tmp_path).notes if "not used" in note]
     assert "r1_odom.csv: these columns are not used: `battery`." in read(tmp_path, battery=V).notes
+
+
+def test_twists_of_zero_earn_no_trust_from_a_small_first_turn() -> None:
+    headings = [0.0] * 4 + [0.22, 0.47, 0.72, 0.97, 1.15, 1.26, 1.35, 1.4, 1.4]
+    stream, steps = OdometryStream(Source("r1"), Counter()), []
+    for k, heading in enumerate(headings):
+        steps += stream.add(Sample(k / 4, (0.12 * max(k - 6, 0), 0.0, heading), (0.0, 0.0, 0.0)))
+    assert dead_reckon([*steps, *stream.finish()]).headings[-1] == pytest.approx(1.4)
