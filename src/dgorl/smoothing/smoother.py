@@ -70,7 +70,7 @@ class Smoothed:
     live: Sequence[Tick] = field(repr=False)
     _groups: Sequence[GroupEstimates] = field(repr=False)
     _faults: Mapping[str, Sequence[Fault]] = field(repr=False)
-    _unverified: Mapping[float, Set[str]] | None = field(default=None, repr=False)
+    _unconfirmed: Mapping[float, Set[str]] | None = field(default=None, repr=False)  # A released parameter name.
     _has_fixes: bool = field(default=False, repr=False)
 
     def __len__(self) -> int:
@@ -102,7 +102,7 @@ class Smoothed:
 
     def _find_unverified_peers(self, live: Estimate) -> Set[str]:
         """Return the peers whose pose rests only on the assumption that a robot has stayed while it was off."""
-        robots = (self._unverified or {}).get(checkpoint_due(live.stamp), frozenset())
+        robots = (self._unconfirmed or {}).get(checkpoint_due(live.stamp), frozenset())
         return live.peers.keys() if live.robot in robots else robots
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:
