@@ -107,7 +107,7 @@ def test_the_live_page_draws_the_probable_candidates_of_robots_that_still_report
         tab.wait_for_selector("#site td")
         assert tab.evaluate("() => live.map.labels.source.data.text") == ["<b>r1? 70 %", "<b>r1? 20 %"]
         assert tab.evaluate("() => [...live.map.robots.source.data.x]") == [0, 1]
-        assert "candidate of the search" in tab.locator("#map-legend").inner_text()
+        assert "candidate of Monte Carlo localization" in tab.locator("#map-legend").inner_text()
 
 
 @pytest.mark.long
@@ -127,7 +127,7 @@ def test_the_report_draws_the_candidates_of_the_shown_time(browser: Browser, dgo
             page.evaluate(f"() => report.seek({shown})")
             names = page.evaluate("() => report.map.robots.source.data.name")
             assert names.count(robot) == count + 1  # One marker is the ground truth.
-        assert "candidate of the search" in page.locator("#map-legend").inner_text()
+        assert "candidate of Monte Carlo localization" in page.locator("#map-legend").inner_text()
 
 
 @pytest.mark.long
