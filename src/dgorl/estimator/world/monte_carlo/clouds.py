@@ -66,7 +66,7 @@ def continue_filters(
     They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
     track's classes of the obstacles' NLOS bias, after these ranges have weighed them.
     """
-    filters = {key: _keep_valid(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
+    filters = {key: _resume(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
     low = max(step.now - MONTE_CARLO.history_s, step.low)
     own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in filters.items())
     paths = {key: path for each in own for key, path in each.sequences.items()}
@@ -95,8 +95,11 @@ def continue_filters(
     return filters, classes
 
 
-def _keep_valid(particle_filter: ParticleFilter | None, since: float, now: float) -> ParticleFilter:
-    return ParticleFilter(since, now) if particle_filter is None or particle_filter.since < since else particle_filter
+def _resume(particle_filter: ParticleFilter | None, since: float, now: float) -> ParticleFilter:
+    """Return the filter, or a new one if it is missing or uses odometry from before ``since``."""
+    if particle_filter is None or particle_filter.since < since:
+        return ParticleFilter(since, now)
+    return particle_filter
 
 
 def _measure_sigmas(step: Step, world: Track) -> dict[SegmentKey, float]:
