@@ -1,8 +1,9 @@
 """Finds the disagreements between a gyro and the wheels that nothing has settled. ``disagreement`` covers them.
 
 A disagreement is settled by the ranges (``gyro_check``), by a known error such as skidding, or by the gyro's record: if
-it has measured such turns before, the wheels have slipped or stalled. Some IMUs drop slow turns, so a gyro that has
-measured only fast ones has no record for them.
+it has measured such turns before, the wheels have slipped or stalled. Some IMUs drop slow turns, at once or when they
+have zeroed themselves after some seconds. The record therefore holds only turns that the gyro has followed to their
+end, and it covers no turn that is slower or longer than these.
 """
 
 from __future__ import annotations
@@ -21,12 +22,24 @@ FASTEST_LOST_RATE = 0.35
 """A working gyro neither drops nor invents a faster turn, in rad/s."""
 
 
+class Followed(Struct, frozen=True):
+    """The lowest peak rate in rad/s at which a gyro has agreed with the wheels, and its longest slow turn."""
+
+    slowest_rate: float = inf
+    longest_s: float = 0.0
+
+    def covering(self, other: Followed) -> Followed:
+        """Return the record of both."""
+        return Followed(min(self.slowest_rate, other.slowest_rate), max(self.longest_s, other.longest_s))
+
+
 class GyroDoubt(Struct, frozen=True):
     """The present ``disagreement`` of one gyro with its wheels, and the gyro's record."""
 
     disagreement: Disagreement = Disagreement()
-    slowest_verified_rate: float = inf
-    """The lowest peak rate of a turn on which both have agreed, in rad/s."""
+    record: Followed = Followed()
+    turn: Followed = Followed()
+    """The present slow turn, as far as both have agreed on it."""
     have_wheels_turned: bool = False
     """Odometry that has never reported a turn may not measure turns at all."""
     since: float = inf
@@ -39,14 +52,25 @@ class GyroDoubt(Struct, frozen=True):
         difference = _find_unexplained_turn(window, check) if doubt.have_wheels_turned else 0.0
         disagreement = self.disagreement.extended(difference, window.end - window.start)
         if not difference:
-            is_turn = min(abs(window.wheels), abs(check.scale * (window.gyro or 0.0))) > CHECK.least_window_rad
-            slowest = min(self.slowest_verified_rate, window.peak_rate if is_turn else inf)
-            return revise(doubt, disagreement=disagreement, slowest_verified_rate=slowest), 0.0
+            return revise(doubt._after_agreement(window, check), disagreement=disagreement), 0.0
         if self._is_odometry_fault(disagreement, check):
             return revise(doubt, disagreement=disagreement), 0.0
         disagreement, variance = disagreement.cover()
         since = min(self.since, window.end - disagreement.seconds) if variance else self.since
         return revise(doubt, disagreement=disagreement, since=since), variance
+
+    def _after_agreement(self, window: Window, check: GyroCheck) -> GyroDoubt:
+        """Return the state with the record after a window in which both sensors agree."""
+        turn = Followed() if self.disagreement.difference else self.turn
+        is_turn = min(abs(window.wheels), abs(check.scale * (window.gyro or 0.0))) > CHECK.least_window_rad
+        if is_turn and window.peak_rate < FASTEST_LOST_RATE:
+            seconds = turn.longest_s + window.end - window.start
+            return revise(self, turn=turn.covering(Followed(window.peak_rate, seconds)))
+        if is_turn:
+            turn = turn.covering(Followed(window.peak_rate))
+        elif abs(window.wheels) > CHECK.least_window_rad:  # The gyro may have faded, so the turn has not ended.
+            return revise(self, turn=turn)
+        return revise(self, record=self.record.covering(turn), turn=Followed())
 
     def _is_odometry_fault(self, disagreement: Disagreement, check: GyroCheck) -> bool:
         """Return whether the wheels are to blame. Without the ranges' word, the record counts for ``patience_s``."""
@@ -55,10 +79,11 @@ class GyroDoubt(Struct, frozen=True):
             return True
         is_open = check.disputed is not None and not check.is_witnessed
         noticed = check.disputed[1] if check.disputed and is_open else inf
-        if self.slowest_verified_rate == inf or max(disagreement.seconds, now - noticed) > CHECK.patience_s:
+        if self.record.slowest_rate == inf or max(disagreement.seconds, now - noticed) > CHECK.patience_s:
             return False
         rate = abs(disagreement.difference) / disagreement.seconds
-        return rate >= min(self.slowest_verified_rate, FASTEST_LOST_RATE)
+        is_covered = rate >= self.record.slowest_rate and self.turn.longest_s <= self.record.longest_s
+        return is_covered or rate >= FASTEST_LOST_RATE
 
 
 def disagreement_fault(robot: str, since: float) -> SensorFault:
