@@ -7,20 +7,24 @@
 namespace dgorl {
 namespace {
 
+// Two links lie along the same axis if the cosine of their angle exceeds this in size.
+constexpr double kSameAxis = 0.7;
+
 int count_agreements(const Mixture& mixture) {
   return static_cast<int>(mixture.model->statistics.confirming_keyframes);
 }
 
 // The evidence of one member's recent links on its position.
 struct Votes {
-  std::set<std::int64_t> clear, blocked, faulty;  // the peers with such links
+  int member;
+  std::set<std::int64_t> clear = {}, blocked = {}, faulty = {};  // the peers with such links
   bool is_fresh = false;
 };
 
 bool is_clear(const LinkBelief& belief) { return !belief.is_blocked && belief.test.fault_in_open < 0.0; }
 
 Votes count_votes(const Mixture& mixture, int member, double since) {
-  Votes out;
+  Votes out{member};
   for (std::size_t k = 0; k < mixture.links.size(); ++k) {
     const TrackedLink& link = mixture.links[k];
     const LinkBelief& belief = mixture.best().links[k];
@@ -33,14 +37,36 @@ Votes count_votes(const Mixture& mixture, int member, double since) {
   return out;
 }
 
+bool is_verified(const Mixture& mixture, std::int64_t member) {
+  return mixture.members[member].odometry_record.unverified_keyframes == 0;
+}
+
+// Returns whether clear links rule out the move that a faulty one suggests. A move toward or away from that
+// peer would change all links along the same axis. Unverified members may have moved together, so they cannot
+// outvote a verified one.
+bool is_outvoted(const Mixture& mixture, const Votes& votes, std::int64_t faulty) {
+  const Hypothesis& best = mixture.best();
+  const auto direction = [&](std::int64_t peer) {
+    return (best.position(static_cast<int>(peer)) - best.position(votes.member)).normalized().eval();
+  };
+  const auto objects = [&](std::int64_t peer) {
+    return peer != faulty && std::abs(direction(peer).dot(direction(faulty))) > kSameAxis &&
+           (is_verified(mixture, peer) || !is_verified(mixture, faulty));
+  };
+  return std::count_if(votes.clear.begin(), votes.clear.end(), objects) > 1;
+}
+
 // A move around one peer looks like an obstacle to the others, so one peer cannot outvote them. But an
 // unverified peer that fits nobody is no witness against a member that fits somebody.
 bool is_agreed(const Mixture& mixture, const Votes& votes, double since) {
   const auto is_witness = [&](std::int64_t peer) {
-    return votes.clear.empty() || mixture.members[peer].odometry_record.unverified_keyframes == 0 ||
+    return votes.clear.empty() || is_verified(mixture, peer) ||
            !count_votes(mixture, static_cast<int>(peer), since).clear.empty();
   };
-  if (std::any_of(votes.faulty.begin(), votes.faulty.end(), is_witness)) return false;
+  const auto refutes = [&](std::int64_t peer) {
+    return !is_outvoted(mixture, votes, peer) && is_witness(peer);
+  };
+  if (std::any_of(votes.faulty.begin(), votes.faulty.end(), refutes)) return false;
   return votes.clear.size() > 1 || std::none_of(votes.blocked.begin(), votes.blocked.end(), is_witness);
 }
 
