@@ -1,11 +1,13 @@
 """What a checkpoint takes over from the calibration of its tracks, of absent robots and of the search."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
 from dgorl import Configuration
+from dgorl.errors import Undetermined
 from dgorl.estimator.integrity.life_cycle.robots import Record, Robots, State
 from dgorl.estimator.pipeline.steps import calibrate as module
 from dgorl.estimator.pipeline.steps.calibrate import calibrate
@@ -69,6 +71,14 @@ def test_the_path_loss_needs_the_rssi_of_three_sound_robots(members, faulty, par
     robots = Robots({SegmentKey(faulty, 0, 0.0): Record(State.RELOCALIZING, 5.0)})
     searched = replace(checkpoint, hypothesis_sets=(hypotheses,), robots=robots)
     assert module._find_path_loss_evidence(searched, view, has_track=True) is (evidence if counts else None)
+
+
+def test_a_hypothesis_that_leaves_a_pose_undetermined_shows_no_path_loss(monkeypatch):
+    checkpoint, view, keys = tracked_team()
+    monkeypatch.setattr(module, "find_evidence", Mock(side_effect=Undetermined("a pose is free")))
+    hypotheses = hypotheses_about(checkpoint.tracks[0].without_world(), keys[:3], is_compact=True)
+    searched = replace(checkpoint, hypothesis_sets=(hypotheses,))
+    assert module._find_path_loss_evidence(searched, view, has_track=True) is None
 
 
 def test_precise_evidence_gives_the_path_loss_and_releases_it():

@@ -96,8 +96,8 @@ def _find_path_loss_evidence(
             window = without_redundant_rssi(_window(view, best, now))
             with suppress(Undetermined):
                 found = find_evidence(best.applied_to(view), window, window.problem.initial, np.zeros(0, np.int64))
-            if found and REFERENCE_POWER in found.parameters:
-                return found
+                if found and REFERENCE_POWER in found.parameters:
+                    return found
     return None
 
 
