@@ -210,7 +210,7 @@ class PeerEstimate(Deferring):
     range_bounds: tuple[float, float] | None = None
     """The shortest and the longest horizontal distance in meters that the newest ranges allow on a clear link.
 
-    They depend on no pose. They are None if the peer has no pose, or no range to the ego in the last 2 s.
+    They need neither a pose nor odometry. They are None if the peer has had no range to the ego in the last 2 s.
     """
     stalled: bool = False
     """Whether the peer stands although its wheels report motion. Its pose and velocity then ignore those wheels."""

@@ -75,7 +75,7 @@ class Predictor(NamedTuple):
             if peer.measurement_age is not None:
                 peer = peers[name] = changed(peer, measurement_age=peer.measurement_age + elapsed)
             if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
-                peers[name] = changed(peer, age=age)
+                peers[name] = changed(peer, age=age, range_bounds=self._bound_without_pose(name, now, own))
                 continue
             twist = twist_of(peer.pose, peer.velocity, estimate.twist)
             step: Step | None = _AT_REST
@@ -87,11 +87,13 @@ class Predictor(NamedTuple):
             age = age if step is None or step.age is None else step.age
             silent_s = age if peer.measurement_age is None else peer.measurement_age
             if own is None or step is None:
-                peers[name] = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
+                lost = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
+                peers[name] = changed(lost, range_bounds=self._bound_without_pose(name, now, own))
             elif silent_s > configuration.status.age and not is_fixed:
                 code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
                 reason = because(code, robot=name, seconds=silent_s)
-                peers[name] = _without_pose(peer, Status.ISOLATED, reason, age)
+                lost = _without_pose(peer, Status.ISOLATED, reason, age)
+                peers[name] = changed(lost, range_bounds=self._bound_without_pose(name, now, own))
             else:
                 poses = [(peer.pose, peer.tangent_covariance)]
                 poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
@@ -111,6 +113,18 @@ class Predictor(NamedTuple):
             team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )
+
+    def _bound_without_pose(self, name: str, now: float, own: Step | None) -> tuple[float, float] | None:
+        """Return the range bounds at ``now`` seconds of a peer without a pose. It may have moved at its top speed."""
+        estimate = self.estimate
+        configuration = self.configuration
+        if (bounds := estimate.peers[name].range_bounds) is None:
+            return None
+        elapsed = now - estimate.stamp
+        travel = elapsed * top_speed(configuration, estimate.robot) if own is None else _length_of(own)
+        if name not in configuration.beacons:
+            travel += elapsed * top_speed(configuration, name)
+        return _widen(bounds, travel)
 
     def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
@@ -148,6 +162,14 @@ def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> Step:
     """Return the step of a tag that keeps its velocity. Half of its top ``speed`` is the σ of that velocity."""
     noise = np.diag([1.0, 1.0, 0.0]) * (speed * elapsed / 2) ** 2
     return Step(np.array([twist[0], twist[1], 0.0]) * elapsed, (twist[0], twist[1], 0.0), noise, noise)
+
+
+def _length_of(step: Step) -> float:
+    return hypot(*step.motion[:2].tolist())
+
+
+def _widen(bounds: tuple[float, float], travel: float) -> tuple[float, float]:
+    return max(bounds[0] - travel, 0.0), bounds[1] + travel
 
 
 def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
@@ -206,8 +228,7 @@ def _moved_peer(
     pose, covariance, tangent = seen
     probabilities = (h.probability for h in peer.hypotheses if h.tangent_covariance is not None)
     if (bounds := peer.range_bounds) is not None:
-        travel = hypot(*own.motion[:2].tolist()) + hypot(*moving.step.motion[:2].tolist())
-        bounds = max(bounds[0] - travel, 0.0), bounds[1] + travel
+        bounds = _widen(bounds, _length_of(own) + _length_of(moving.step))
     return changed(
         peer,
         pose=pose,

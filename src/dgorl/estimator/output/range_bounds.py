@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from math import exp, hypot, sqrt
 
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.models import Calibration, Parameter
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.store.view import MeasurementView
 
@@ -33,9 +33,8 @@ class RecentRanges:
         of the ranges must agree on a bound, so that a single outlier only widens them.
         """
         rows = self._rows[peer]
-        calibration = self._calibration
-        offset = calibration.value(OFFSET.name, *sorted((self._ego, peer)))
-        scale = exp(calibration.value(RANGE_SCALE.name))
+        offset = self._offset_to(peer)
+        scale = exp(self._calibration.value(RANGE_SCALE.name))
         oldest = rows[0][0] - OUTPUT.bounding_span_s
         own, other = (list(self._view.mounted(name).values()) for name in (self._ego, peer))
         lows = []
@@ -52,6 +51,16 @@ class RecentRanges:
             lows.append(_horizontal(slant - noise, rise) - slack)
             highs.append(_horizontal(slant + noise, rise) + slack)
         return max(sorted(lows)[(len(lows) - 1) // 2], 0.0), sorted(highs)[len(highs) // 2]
+
+    def _offset_to(self, peer: str) -> float:
+        """Return the offset of a link in meters. Outside a track, it is what its radios had in their last one."""
+        pair = Parameter(OFFSET.name, tuple(sorted((self._ego, peer))))
+        if pair in self._calibration:
+            return self._calibration.value(pair.name, *pair.robots)
+        learned = self._view.sensors.learned
+        known = [learned[name].estimate for name in pair.robots if name in learned]
+        shared = known[0].value(OFFSET.name) if known else 0.0  # A radio that is not known is like the others.
+        return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
 
 
 def _antenna(positions: Sequence[tuple[float, float, float]], index: int) -> tuple[float, float, float]:

@@ -25,8 +25,10 @@ from dgorl.estimator.output.status import blame_own_odometry, classify, is_headi
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
 from dgorl.estimator.output.team_now import HypothesisSetNow, TeamNow, optimized_graph
 from dgorl.estimator.output.world_verdict import WITHHOLDINGS, hear_witnesses
+from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.store.segments import WORLD_KEY, Segment, SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
+from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.initiation.tuning import INITIATION
 from dgorl.estimator.tracking.tuning import TRACKING
@@ -204,15 +206,30 @@ class RobotView:
         return found
 
     def _with_range_bounds(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
-        """Return the peers that have a pose and fresh ranges, with the bounds that these put on their distance."""
+        """Return the peers that have fresh ranges, with the bounds that these put on their distance."""
         ranges = RecentRanges(self._view, self._team.parameters, self._robot, self._now)
+        own_speed = self._speed_of(self._robot)
         found = {}
         for name, peer in peers.items():
-            if name in ranges and peer.pose is not None and peer.velocity is not None:
-                # The pose may be wrong, so only the speeds count, and not their directions.
-                speed = hypot(*self._twist[:2]) + hypot(*twist_of(peer.pose, peer.velocity, self._twist)[:2])
-                found[name] = changed(peer, range_bounds=ranges.bounds(name, speed, peer.z or 0.0))
+            if name not in ranges:
+                continue
+            # The pose may be wrong, so only the speeds count, and not their directions.
+            if peer.pose is None or peer.velocity is None:
+                speed = self._speed_of(name)
+            else:
+                speed = hypot(*twist_of(peer.pose, peer.velocity, self._twist)[:2])
+            found[name] = changed(peer, range_bounds=ranges.bounds(name, own_speed + speed, peer.z or 0.0))
         return found
+
+    def _speed_of(self, name: str) -> float:
+        """Return a robot's speed in m/s according to its odometry, or its top speed while that is missing."""
+        if name in self._view.configuration.beacons:
+            return 0.0
+        segment = self._view.segment_at(name, self._now, STORE.missing_odometry_s)
+        if segment is None:
+            return top_speed(self._view.configuration, name)
+        twist, _ = self._motion_of(segment)
+        return hypot(*twist[:2])
 
     def _peer(self, segment: Segment) -> PeerEstimate:
         view = self._view

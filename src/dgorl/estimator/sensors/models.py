@@ -192,6 +192,9 @@ class Calibration(Deferring):
         owners = sorted({ends for name, ends in self.parameters if ends and name in ODOMETRY_PARAMETERS})
         return {ends[0]: np.array([self._values.get((n, ends), 0.0) for n in ODOMETRY_PARAMETERS]) for ends in owners}
 
+    def __contains__(self, parameter: Parameter) -> bool:
+        return parameter in self._index
+
     def value(self, name: str, *robots: str) -> float:
         """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
         return self._values.get((name, robots), 0.0)

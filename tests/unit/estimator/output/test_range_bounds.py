@@ -76,3 +76,23 @@ def test_the_json_form_and_a_pickle_keep_the_distance():
     encoded = peers_of(estimate)
     for peer in (encoded["b"], estimates_of(encoded)["b"], pickle.loads(pickle.dumps(estimate))["b"]):
         assert (peer.distance, peer.distance_sigma) == (estimate["b"].distance, estimate["b"].distance_sigma)
+
+
+@pytest.mark.parametrize("settings", [{}, {"odometry": {"b": "none"}}])
+def test_a_peer_or_a_tag_without_odometry_is_bounded_by_its_top_speed(settings):
+    localizer = Localizer("a", Configuration(devices={"b": {"maximum_speed": 0.5}} if settings else {}, **settings))
+    speed = 0.5 if settings else 1.0
+    for k in range(40):
+        localizer.add(Odometry("a", k / 10, (k + 1) / 10, 0.0, 0.0))
+    localizer.add(Range("a", "b", 0.0, 3.0, 0.1))
+    peer = localizer.update(0.5)["b"]
+    assert peer.pose is None
+    assert peer.range_bounds == pytest.approx((3.0 - MARGIN - 0.5 * speed, 3.0 + MARGIN + 0.5 * speed))
+    assert localizer.predict(0.9)["b"].range_bounds[0] == pytest.approx(3.0 - MARGIN - 0.9 * speed)
+
+
+def test_a_robot_without_its_own_odometry_has_bounds():
+    localizer = Localizer("a")
+    localizer.add(Odometry("b", 0.0, 1.0, 0.0, 0.0))
+    localizer.add(Range("a", "b", 0.8, 3.0, 0.1))
+    assert localizer.update(1.0)["b"].range_bounds == pytest.approx((2.8 - MARGIN, 3.2 + MARGIN))

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from math import log, sqrt
-from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
 from dgorl import Configuration, Range
 from dgorl.estimator.output.range_bounds import RecentRanges
+from dgorl.estimator.sensors.models import Calibration, Learned, Parameter, Sensors
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.measurements import BODY_ORIGIN
@@ -21,8 +22,17 @@ def recent(ranges, offset=0.0, scale=1.0, antenna=None, **settings):
     store = MeasurementStore(Configuration(**settings))
     store.extend(Range("b", "a", stamp, value, 0.1, None, antenna, antenna) for stamp, value in ranges.items())
     store.accept(3.0, True)
-    values = {(OFFSET.name, "a", "b"): offset, (RANGE_SCALE.name,): log(scale)}
-    return RecentRanges(store.view, SimpleNamespace(value=lambda *key: values[key]), "b", 3.0)
+    calibration = Calibration((Parameter(OFFSET.name, ("a", "b")), RANGE_SCALE), np.array([offset, log(scale)]))
+    return RecentRanges(store.view, calibration, "b", 3.0)
+
+
+def test_outside_a_track_the_learned_offsets_count_and_an_unknown_radio_has_the_shared_one():
+    store = MeasurementStore(Configuration())
+    store.add(Range("b", "a", 3.0, 6.0, 0.1))
+    store.accept(3.0, True)
+    estimate = Calibration((Parameter(OFFSET.name, ()), Parameter(OFFSET.name, ("b",))), np.array([0.4, 0.6]))
+    view = store.view.with_sensors(Sensors(learned={"b": Learned(0.0, estimate)}))
+    assert RecentRanges(view, Calibration(), "b", 3.0).bounds("a", 0.0, 0.0) == pytest.approx((4.4, 5.6))
 
 
 def test_the_estimated_offset_is_subtracted_before_scaling():
