@@ -96,11 +96,12 @@ def main(folder: Path, robot: str, start: float) -> None:
     settings, keep = supplied_settings(team.configuration), journal_length(team.configuration)
     journal = Journal.open(folder / "journal", robot, team.roster, settings=settings, keep=keep, synchronous="normal")
     # This Zenoh session on loopback carries no messages. It takes the memory that a real agent's session takes.
-    session = make_transport(team.team, robot, team.transport, time.time, folder, team.roster.robots)
+    signer = team.signer(robot, folder / f"{robot}.key")
+    session = make_transport(team.team, robot, team.network_for(signer), time.time, folder, team.roster.robots)
     session.join()
     link, uplink = air.transport(robot), air.transport("uplink")
     faulty = Faulty(link, robot, read_faults(folder / "faults.json"), lambda: air.now)
-    agent = Agent(robot, team, team.signer(robot, folder / f"{robot}.key"), faulty, journal, start)
+    agent = Agent(robot, team, signer, faulty, journal, start)
     scheduler = _Scheduler(agent)
     with closing(session), closing(agent), suppress(EOFError):
         while True:

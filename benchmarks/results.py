@@ -22,6 +22,7 @@ from benchmarks import (
     active,
     claims,
     day,
+    encryption,
     every_update,
     faults,
     fixes,
@@ -87,6 +88,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "speed": speed.measure,
     "prediction": prediction.measure,
     "latency": live.measure,
+    "encryption": encryption.measure,
 }
 IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "steering", "speed"}
 """The sections of ``PAGE``."""
@@ -104,6 +106,7 @@ TIMED = {
     "speed",
     "prediction",
     "latency",
+    "encryption",
 }
 """The sections whose figures depend on the machine."""
 

@@ -1,9 +1,10 @@
 """A custom transport that replaces Zenoh and sends every message as a UDP multicast datagram. Select it in team.yaml:
 
-    transport: {implementation: "datagrams:Datagrams", group: "239.7.4.1:7450"}
+    transport: {implementation: "datagrams:Datagrams", group: "239.7.4.1:7450", encrypt: false}
 
 Agents, `dgorl monitor` and `dgorl doctor` import it by that name, so install it or add its folder to PYTHONPATH.
 A transport may lose, delay, duplicate or reorder messages. Signatures identify the senders.
+This one does not encrypt. A class that does declares `encrypts = True`, and its team file needs no `encrypt: false`.
 """
 
 from __future__ import annotations
@@ -12,7 +13,6 @@ import socket
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from dgorl import ConfigurationError
 from dgorl.live.transport.network import Network
 from dgorl.live.transport.transport import GOSSIPED, WATCHED, Received, Traffic
 
@@ -35,8 +35,6 @@ class Datagrams:
         *,
         watching: bool = False,
     ) -> None:
-        if network.tls is not None:
-            raise ConfigurationError("the datagram transport cannot encrypt; remove `transport.tls` or use Zenoh")
         self.team, self.robot, self.clock, self.members, self.watching = team, robot, clock, members, watching
         self.channels = WATCHED if watching else GOSSIPED
         host, port = network.group.split(":")

@@ -1,5 +1,5 @@
 # Robots in separate networks communicate through a router, started with `zenohd --listen tcp/0.0.0.0:7451`.
-# Messages are signed, so the router can drop them but cannot change them. Add `tls` to encrypt the links.
+# Messages are signed, so the router can drop them but cannot change them.
 # On every robot: dgorl agent --robot NAME --team router.yaml --key NAME.key --stdin
 team: lab
 robots:                         # replace these public keys with the lines that `dgorl keys` prints
@@ -9,3 +9,4 @@ robots:                         # replace these public keys with the lines that 
 transport:
   mode: client
   connect: [tcp/127.0.0.1:7451] # the router's address
+  encrypt: false                # this router has no TLS; for one that has, give `tls` as in tls.yaml instead

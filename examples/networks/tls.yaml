@@ -1,4 +1,4 @@
-# Mutual TLS: a machine without a certificate from the team's authority can neither read nor send.
+# Mutual TLS with your own certificate authority instead of the team's keys, as a router needs it.
 # Every robot has ca.pem, its NAME.pem and NAME.key.pem beside this file; the certificate names the address in
 # `addresses` (subjectAltName). On every robot: dgorl agent --robot NAME --team tls.yaml --key NAME.key --stdin
 team: lab

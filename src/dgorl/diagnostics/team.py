@@ -19,6 +19,7 @@ from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.report import describe_lateness
 from dgorl.live.telemetry.site_maps import SHARE_ONE_MAP, describe_different_maps, identify_map
 from dgorl.live.telemetry.snapshot import clocks_ahead
+from dgorl.live.transport.network import WITHOUT_ENCRYPTION
 from dgorl.protocol.bundles.envelope import Reason
 from dgorl.protocol.releases import unknown_to_earlier_releases
 from dgorl.sensing.corrections import describe_unknown_names
@@ -79,7 +80,7 @@ class Heard:
     """What ``dgorl doctor`` observed while it listened to a team's network for ``seconds``.
 
     ``now`` is the time on this machine's clock. ``present`` holds the names on the network, and ``nameless`` counts the
-    participants whose names are invalid.
+    participants whose names are invalid. The ``mismatched`` robots answer only with the opposite ``transport.encrypt``.
     """
 
     team: TeamFile
@@ -88,6 +89,7 @@ class Heard:
     now: float
     seconds: float
     nameless: int = 0
+    mismatched: Collection[str] = ()
 
 
 def diagnosis(heard: Heard, knock: Callable[[str], str] | None = None) -> tuple[Finding, ...]:
@@ -103,8 +105,11 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     if team.insecure:
         what = f"team {team.team} does not sign its messages, so anyone on the network can inject data"
         yield note(AREA, what, "create keys with `dgorl keys`, as in docs/how-to/raspberry-pi.md")
+    elif not team.transport.encrypt:
+        what = f"team {team.team} does not encrypt its messages, so anyone on the network can read its positions"
+        yield note(AREA, what, "remove `encrypt: false` once no robot, router or custom transport needs it")
     there = [robot for robot in robots if robot in heard.present or robots[robot].epoch is not None]
-    if not there:
+    if not there and not heard.mismatched:
         yield _team_unreachable(heard)
     for robot, seen in robots.items():
         yield _describe_present(heard, robot, seen) if robot in there else _missing(heard, robot, knock)
@@ -171,6 +176,8 @@ def _describe_present(heard: Heard, robot: str, seen: Seen) -> Finding:
 
 
 def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
+    if robot in heard.mismatched:
+        return _describe_mismatch(heard, robot)
     seen_by = sorted(
         other for other, seen in heard.watch.robots.items() if seen.bulletin and robot in seen.bulletin.present
     )
@@ -183,6 +190,18 @@ def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
     return problem(AREA, f"{robot} is not on the network{tried}", advice)
 
 
+def _describe_mismatch(heard: Heard, robot: str) -> Finding:
+    if heard.team.transport.encrypt:
+        what = f"{robot} cannot connect, because it does not encrypt its links"
+        advice = (
+            f"upgrade dgorl on {robot} if it has 0.12.0 or older, and remove any `encrypt: false` there; "
+            f"until then, the other machines need {WITHOUT_ENCRYPTION}"
+        )
+        return problem(AREA, what, advice)
+    what = f"{robot} cannot connect, because it encrypts its links and {heard.team.path} has `encrypt: false`"
+    return problem(AREA, what, "give all machines the same `transport.encrypt`, and reload their agents")
+
+
 def probe_endpoint(endpoint: str) -> str:
     """Try to connect to an endpoint such as ``tcp/10.0.0.1:7451``, and describe the result."""
     protocol, _, address = endpoint.partition("/")
@@ -191,7 +210,7 @@ def probe_endpoint(endpoint: str) -> str:
         return f"{endpoint} cannot be tested, because it is not a TCP or TLS address"
     try:
         with socket.create_connection((host.strip("[]"), int(port)), CONNECT_TIMEOUT_S):
-            return f"{endpoint} accepts connections, so it has another team or other certificates, or its agent hangs"
+            return f"{endpoint} accepts connections, so its team, keys or encryption differ, or its agent hangs"
     except socket.gaierror:
         return f"{endpoint}: the host name is unknown"
     except TimeoutError:

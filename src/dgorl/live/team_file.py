@@ -30,12 +30,12 @@ from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
 from dgorl.occupancy.setting import with_map_beside
-from dgorl.protocol.bundles.keys import UNSIGNED, KeyFileError, Roster, Signer, load_key, public_key
+from dgorl.protocol.bundles.keys import UNSIGNED, Key, KeyFileError, Roster, Signer, load_key, public_key
 from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, without_input_settings
 from dgorl.sensing.corrections import corrected_names
 
 SETTINGS = tuple(as_dict(Configuration()))
-KEYS = ("team", "robots", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)
+KEYS = ("team", "robots", "watchers", "insecure", "substep", "transport", "start", "start_stamp", *SETTINGS)
 MOST_ROBOTS = 1024
 
 MOST_ESTIMATED = 64
@@ -50,7 +50,7 @@ class TeamFile:
     robots: Mapping[str, str | None]
     """The base64 public key of each agent. That is a robot, a tag with a computer, or the gateway ``world``."""
     insecure: bool = False
-    """If true, nothing is signed, and anyone on the network can inject measurements."""
+    """If true, nothing is signed or encrypted, and anyone on the network can read and inject measurements."""
     substep: float = 0.0
     """Shorter odometry rows are composed to this duration in seconds before they are sent. 0 turns this off."""
     configuration: Configuration = field(default_factory=Configuration)
@@ -58,6 +58,8 @@ class TeamFile:
     starts: Mapping[str, Start] = field(default_factory=lambda: MappingProxyType({}))
     """The known initial pose of each robot in a common frame."""
     path: Path = Path("team.yaml")
+    watchers: Mapping[str, str] = field(default_factory=lambda: MappingProxyType({}))
+    """The base64 public key of each machine that may receive the team's messages, but whose own count for nothing."""
 
     @staticmethod
     def read(path: Path) -> TeamFile:
@@ -77,6 +79,19 @@ class TeamFile:
         if signer.public != self.robots[robot]:
             raise KeyFileError(f"{key}: not the key of {robot} in {self.path}")
         return signer
+
+    @property
+    def trusted_keys(self) -> frozenset[str]:
+        """The base64 public keys of the machines that may have an encrypted link to the team."""
+        return frozenset(key for key in (*self.robots.values(), *self.watchers.values()) if key)
+
+    def network_for(self, signer: Signer) -> Network:
+        """Return the ``transport`` section, with the certificates of a machine that has this private key."""
+        if not (self.transport.needs_keys and isinstance(signer, Key)):
+            return self.transport
+        from dgorl.live.transport.certificates import derive_certificates  # It takes 5 MB, which other teams save.
+
+        return replace(self.transport, certificates=derive_certificates(signer, sorted(self.trusted_keys)))
 
     def frame_of(self, agent: str) -> str:
         """Return the name in whose frame an agent reports. A tag has no heading, so it uses the world frame."""
@@ -98,8 +113,8 @@ class TeamFile:
         """The 8-byte hash of everything that must be the same on all robots. Every message carries it.
 
         The hash depends only on the file: settings that the file omits count as the defaults of the second 0.1.0.
-        New keys and changed defaults therefore never split a team. The ``transport`` section is not included.
-        Neither are the ``INPUT_SETTINGS``, nor the site map, so that a team keeps working while a new map reaches it.
+        New keys and changed defaults therefore never split a team. It leaves out ``transport``, ``watchers``, the
+        ``INPUT_SETTINGS`` and the site map, so that a team keeps working while a change of these reaches it.
         """
         return self._hash(DEFAULTS_1FB5A3D)
 
@@ -114,7 +129,7 @@ class TeamFile:
         return self.configuration_hash, self.outdated_hash
 
     def only_adds_robots_to(self, earlier: TeamFile) -> bool:
-        """Return whether this file equals an earlier one except for added robots and the ``transport`` section."""
+        """Return whether this file equals an earlier one except for added robots, ``transport`` and ``watchers``."""
         neighborhood = self.configuration.neighbourhood
         becomes_large = neighborhood != "all" and len(earlier.robots) <= neighborhood < len(self.robots)
         without_added = replace(self, robots={name: key for name, key in self.robots.items() if name in earlier.robots})
@@ -164,9 +179,10 @@ class _Reader(YamlFile):
             insecure,
             float(substep),
             configuration,
-            self._network(robots),
+            self._network(robots, has_keys=not insecure),
             MappingProxyType(self._starts(robots, configuration.neighbourhood)),
             self.path,
+            MappingProxyType(self._watchers(robots)),
         )
 
     def _mapping(self, key: str, wanted: str) -> dict[Any, Any]:
@@ -201,6 +217,25 @@ class _Reader(YamlFile):
                 raise self.error(where, f"`{where}` must be `{{key: BASE64}}`, got {entry!r}")
             robots[name] = self._key(where, name, entry.get("key"), insecure, owners)
         return robots
+
+    def _watchers(self, robots: Mapping[str, str | None]) -> dict[str, str]:
+        """Return the public key of each machine that only watches."""
+        watchers = {}
+        for name, entry in _by_name(self._mapping("watchers", "map names to keys, like `pc: {key: BASE64}`")).items():
+            where = f"watchers.{name}"
+            remedy = f"`dgorl keys --watcher {name}` prints such a line"
+            if not valid_agent_name(name) or name in robots:
+                raise self.error(where, f"`{name}` cannot be a watcher's name; choose a word that no robot has")
+            if not isinstance(entry, dict) or set(entry) != {"key"} or not isinstance(entry["key"], str):
+                raise self.error(where, f"`{where}` must be `{{key: BASE64}}`, got {entry!r}; {remedy}")
+            try:
+                public_key(name, entry["key"])
+            except KeyFileError as error:
+                raise self.error(where, f"the key of `{name}` is not 32 bytes in base64; {remedy}") from error
+            if entry["key"] in robots.values():
+                raise self.error(where, f"`{name}` has the key of a robot, so it could do more than watch; {remedy}")
+            watchers[name] = entry["key"]
+        return watchers
 
     def _key(self, where: str, name: str, key: object, insecure: bool, owners: dict[str | None, str]) -> str | None:
         """Validate a robot's public key. ``owners`` maps the keys seen so far to their robots."""
@@ -264,9 +299,9 @@ class _Reader(YamlFile):
         if configuration.clock != "shared":
             raise self.error("clock", f"the agent of `{name}` needs `clock: shared`; synchronize the computers' clocks")
 
-    def _network(self, robots: Mapping[str, object]) -> Network:
+    def _network(self, robots: Mapping[str, object], *, has_keys: bool) -> Network:
         try:
-            return read_network(self._mapping("transport", "be a mapping"), robots, "")
+            return read_network(self._mapping("transport", "be a mapping"), robots, "", has_keys=has_keys)
         except ConfigurationError as error:
             raise self.error("transport", str(error).removeprefix(": ")) from error
 

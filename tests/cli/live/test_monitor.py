@@ -9,12 +9,16 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from subprocess import CompletedProcess
 
 import pytest
 
+from dgorl.live.team_file import TeamFile
+from dgorl.live.transport.network import zenoh_settings
 from dgorl.live.transport.zenoh import open_session
+from dgorl.protocol.bundles.keys import load_key
 from tests.support.commandline import INTERRUPTED, Dgorl, command, error_line
 from tests.support.live.live_team import LiveTeam, live_team
 from tests.support.live.ports import free_port
@@ -164,7 +168,8 @@ def test_invalid_names_on_the_network_are_counted_but_not_printed(dgorl: Dgorl, 
     names = ("\x1b]0;owned\x07", "y\n✓ network nobody to see here", "\x9b1mz")
     endpoint = f"tcp/127.0.0.1:{free_port()}"
     watched = team.write("watched.yaml", {"transport": {**team.data["transport"], "connect": [endpoint]}})
-    settings = {"mode": "peer", "listen/endpoints": [endpoint], "scouting/multicast/enabled": False}
+    member = TeamFile.read(team.file).network_for(load_key(team.folder / "r3.key"))
+    settings = zenoh_settings(replace(member, addresses={"r3": endpoint}), "r3", team.folder)
     with open_session(settings) as outsider:
         tokens = [outsider.liveliness().declare_token(f"dgorl/lab/{name}/alive") for name in names]
         doctor = retry(

@@ -10,14 +10,19 @@ import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from dgorl.live.agent.process import Setup, run
 from dgorl.live.team_file import TeamFile
+from dgorl.live.transport.network import make_transport
+from dgorl.live.transport.transport import NetworkTransport
+from dgorl.protocol.bundles.keys import Key, generate, make_key
 from dgorl.protocol.journal.read import contents
 from tests.support.live.bench import Bench
+from tests.support.live.ports import free_port
 
 TEAM = "team: lab\ninsecure: true\nperiod: 0.05\ntransport: {multicast: false, addresses: {r1: 'tcp/127.0.0.1:0'}}\n"
 
@@ -44,7 +49,7 @@ class Running:
             assert time.monotonic() < deadline, self._caplog.text
             time.sleep(0.01)
 
-    def play(self, script: Callable[[], None], **options: float) -> None:
+    def play(self, script: Callable[[], None], **options: object) -> None:
         def act() -> None:
             self.wait(self.estimates)
             try:
@@ -105,6 +110,39 @@ def test_sighup_reloads_a_valid_team_file_and_survives_an_invalid_one(running: R
         (("r1", "r2", "r3"), None),
         (("r1", "r3"), 10),
     ]
+
+
+def test_a_reload_ends_the_links_of_a_changed_key(running: Running) -> None:
+    own = make_key(running.folder / "r1.key")
+    old, new = generate(), generate()
+    addresses = {"r1": f"tcp/127.0.0.1:{free_port()}"}
+
+    def write_team(key: Key) -> TeamFile:
+        robots = {"r1": {"key": own.public}, "r2": {"key": key.public}}
+        team = {"team": "lab", "period": 0.05, "robots": robots, "transport": {"addresses": addresses}}
+        (running.folder / "team.yaml").write_text(json.dumps(team))
+        return TeamFile.read(running.folder / "team.yaml")
+
+    def connect(team: TeamFile, key: Key) -> closing[NetworkTransport]:
+        transport = make_transport("lab", "r2", team.network_for(key), time.time, running.folder, ("r1", "r2"))
+        transport.join()
+        return closing(transport)
+
+    def script() -> None:
+        with connect(first, old) as revoked:
+            running.wait(revoked.present)
+            second = write_team(new)
+            os.kill(os.getpid(), signal.SIGHUP)
+            running.wait(lambda: len(running.events("joined")) == 2)
+            with connect(second, new) as replacement:
+                running.wait(replacement.present)
+                revoked.poll()
+                replacement.poll()
+                running.wait(replacement.poll)
+                assert (revoked.present(), revoked.poll()) == (set(), [])
+
+    first = write_team(old)
+    running.play(script, key=running.folder / "r1.key")
 
 
 def test_predictions_are_published_between_estimates(running: Running) -> None:

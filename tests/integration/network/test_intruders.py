@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from dgorl.live.fleet.fleet import Fleet
 from dgorl.live.fleet.results import check, reports_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, peers_of
@@ -32,6 +33,11 @@ def rejections(report: Report) -> Counter[str]:
     return Counter({reason: count for reason, count in report.rejected.items() if reason not in STARTUP_REJECTIONS})
 
 
+def prepare_unencrypted(fleet: Fleet) -> None:
+    """Prepare a team whose links anybody can use, so that only the signatures protect it."""
+    prepare(fleet, addresses=addresses(*fleet.log.robots), encrypt=False)
+
+
 def peak_memory_mb(fleet, robot):
     exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
     return exit_record["peak_rss_mb"]
@@ -39,7 +45,7 @@ def peak_memory_mb(fleet, robot):
 
 def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Path) -> None:
     fleet = simulated(tmp_path, seconds=9.0, settle=4.0)
-    prepare(fleet)
+    prepare_unencrypted(fleet)
     victim, *others = reversed(fleet.log.robots)
 
     def command(robot: str) -> list[str]:
@@ -80,13 +86,13 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
 def test_agents_survive_a_flood(tmp_path: Path) -> None:
     """Updates continue, memory stays bounded, and afterwards all agents have all data."""
     quiet = simulated(tmp_path / "quiet", seconds=9.0, settle=10.0)  # extra time for a busy machine
-    prepare(quiet)
+    prepare_unencrypted(quiet)
     with agents(quiet) as processes:
         for _ in play(quiet, processes):
             pass
 
     fleet = simulated(tmp_path / "flooded", seconds=9.0, settle=10.0)
-    prepare(fleet)
+    prepare_unencrypted(fleet)
     victim, *others = reversed(fleet.log.robots)
     recorded = load_key(fleet.folder / f"{victim}.key")
     with agents(fleet) as processes, ThreadPoolExecutor(1) as pool:

@@ -18,6 +18,7 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.transport.network import Network, Tls
 from dgorl.live.transport.transport import Received
 from dgorl.live.transport.zenoh import BURST, MOST_STRANGERS, RATE, NetworkError, ZenohTransport, open_session
+from dgorl.protocol.bundles.keys import generate
 from tests.support.live import certificates
 from tests.support.live.ports import free_port
 
@@ -243,13 +244,17 @@ class TestTls:
 
 @pytest.mark.parametrize("name", ["scouting", "addresses", "router", "tls"])
 def test_the_example_team_files_work(join: Join, tmp_path: Path, name: str) -> None:
-    """The ports in each example are replaced by free ones."""
+    """The ports in each example are replaced by free ones, and the keys by new ones."""
     text = (EXAMPLES / f"{name}.yaml").read_text()
     for endpoint in sorted(set(re.findall(r"127\.0\.0\.1:\d+", text))):
         text = text.replace(endpoint, f"127.0.0.1:{free_port()}")
     group = f"224.0.0.225:{free_port(socket.SOCK_DGRAM)}"
     text = text.replace("224.0.0.224:7446", group).replace("interface: auto", "interface: 127.0.0.1")
     path = tmp_path / "team.yaml"
+    path.write_text(text)
+    keys = {robot: generate() for robot in TeamFile.read(path).robots}
+    for robot, public in TeamFile.read(path).robots.items():
+        text = text.replace(public, keys[robot].public)
     path.write_text(text)
     team = TeamFile.read(path)
     certificates.make(tmp_path, tuple(team.robots))
@@ -258,7 +263,7 @@ def test_the_example_team_files_work(join: Join, tmp_path: Path, name: str) -> N
             listen = list(team.transport.connect)
             settings = {"mode": "router", "listen/endpoints": listen, "scouting/multicast/enabled": False}
             stack.enter_context(open_session(settings))
-        assert_fully_connected({robot: join(robot, team.transport, tmp_path) for robot in team.robots})
+        assert_fully_connected({robot: join(robot, team.network_for(key), tmp_path) for robot, key in keys.items()})
 
 
 def test_foreign_messages_are_ignored(join: Join) -> None:

@@ -40,7 +40,7 @@ class RobotOptions:
     team: Annotated[Path, arg(metavar="FILE")]
     """Team file, the same on all robots. SIGHUP reloads it."""
     key: File = None
-    """Private signing key of this robot, from `dgorl keys`."""
+    """Private key of this robot, from `dgorl keys`. It signs its messages and encrypts its links."""
     journal: File = None
     """Journal for resuming after a restart (default: ~/.local/state/dgorl/TEAM/NAME.journal)."""
     sync: Literal["full", "normal"] = "full"

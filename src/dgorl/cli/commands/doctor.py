@@ -88,6 +88,8 @@ class Options:
     """Check only the data from this time on: the log's seconds, 14:32, or 2026-03-05T14:32:10+01:00."""
     until: UntilTime = None
     """Check only the data up to this time. A time of day without a zone is in this machine's zone."""
+    key: File = None
+    """Private key of a robot or a watcher, for a team with keys (default: its NAME.key beside the team file)."""
 
 
 def main(options: Options) -> None:
@@ -205,14 +207,14 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
 
 
 def _network(path: Path, options: Options) -> Iterator[Finding]:
-    from dgorl.cli.watcher import Watcher
+    from dgorl.cli.watcher import Watcher, find_mismatched_robots
     from dgorl.diagnostics.team import Heard, diagnosis
     from dgorl.live.team_file import TeamFile
     from dgorl.live.transport.network import Advice, Interfaces, addresses
 
     try:
         team = TeamFile.read(path)
-        with closing(Watcher(team, options.name)) as watcher:
+        with closing(Watcher(team, options.name, options.key)) as watcher:
             for _ in watcher.listen(options.seconds):
                 pass
             present, nameless, now = watcher.network.present(), watcher.network.nameless, watcher.now()
@@ -222,7 +224,8 @@ def _network(path: Path, options: Options) -> Iterator[Finding]:
     if Interfaces(team.transport).check(addresses(team.transport.group)) is Advice.WAIT:
         what = "this machine has no network: no interface has an address"
         yield problem("network", what, "connect it and check `ip address`; agents join as soon as it has an address")
-    yield from diagnosis(Heard(team, watcher.watch, present, now, options.seconds, nameless))
+    mismatched = find_mismatched_robots(team, team.robots.keys() - present, options.name, options.key)
+    yield from diagnosis(Heard(team, watcher.watch, present, now, options.seconds, nameless, mismatched))
 
 
 def _show(finding: Finding, console: Console) -> None:

@@ -1,8 +1,9 @@
-"""Create a robot's signing key, and print its public key as a line for team.yaml.
+"""Create the key of a robot or of a machine that only watches, and print its public key as a line for team.yaml.
 
 Examples:
   dgorl keys --robot r1 -o r1.key
   dgorl keys --robot r1 -o r1.key --show
+  dgorl keys --watcher laptop
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from dgorl.protocol.bundles.keys import load_key, make_key
 class Options:
     """The options of ``dgorl keys``."""
 
-    robot: Annotated[str, arg(metavar="NAME")]
+    robot: Annotated[str | None, arg(metavar="NAME", help_behavior_hint="")] = None
     """Name of the robot."""
     out: Annotated[Path | None, arg(metavar="FILE", help_behavior_hint="(default: NAME.key)", aliases=("-o",))] = None
     """File for the private key. An existing file is never overwritten."""
@@ -32,20 +33,27 @@ class Options:
     """Print the public key of an existing key file instead of creating one."""
     json: bool = False
     """Print the result as one JSON object."""
+    watcher: Annotated[str | None, arg(metavar="NAME", help_behavior_hint="")] = None
+    """Instead of --robot, the name of a machine that only runs `dgorl monitor` or `dgorl doctor`."""
 
 
 def main(options: Options) -> None:
     """Create or show a key. Raises DgorlError for an invalid name, or a file that exists or cannot be written."""
-    if not valid_agent_name(options.robot):
-        raise DgorlError(f"`{options.robot}` cannot be a robot's name (letters, digits, `_`, `-`, dots)")
-    path = options.out or Path(f"{options.robot}.key")
-    key = load_key(path) if options.show else make_key(path, options.robot)
-    if key.robot not in (None, options.robot):
-        raise DgorlError(f"{path}: this is the key of {key.robot}, not of {options.robot}; check --robot and --out")
-    plain = plain_yaml(options.robot)[0] == options.robot  # YAML would not read 7 or `on` as text.
-    line = f"{options.robot if plain else repr(options.robot)}: {{key: {key.public}}}"
+    names = {"robot": options.robot, "watcher": options.watcher}
+    given = [(role, name) for role, name in names.items() if name is not None]
+    if len(given) != 1:
+        raise DgorlError("command line: give either --robot NAME or --watcher NAME")
+    role, name = given[0]
+    if not valid_agent_name(name):
+        raise DgorlError(f"`{name}` cannot be a {role}'s name (letters, digits, `_`, `-`, dots)")
+    path = options.out or Path(f"{name}.key")
+    key = load_key(path) if options.show else make_key(path, name)
+    if key.robot not in (None, name):
+        raise DgorlError(f"{path}: this is the key of {key.robot}, not of {name}; check --{role} and --out")
+    plain = plain_yaml(name)[0] == name  # YAML would not read 7 or `on` as text.
+    line = f"{name if plain else repr(name)}: {{key: {key.public}}}"
     if options.json:
-        print(json_line({"robot": options.robot, "file": str(path), "public": key.public, "team_yaml": line}))
+        print(json_line({role: name, "file": str(path), "public": key.public, "team_yaml": line}))
     else:
-        print(printable(f"{path}: this is the private key; keep it only on {options.robot}"))
-        print(f"Add this line below `robots:` in team.yaml:\n  {line}")
+        print(printable(f"{path}: this is the private key; keep it only on {name}"))
+        print(f"Add this line below `{role}s:` in team.yaml:\n  {line}")

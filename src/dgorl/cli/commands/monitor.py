@@ -64,6 +64,8 @@ class Options:
     `stale_team_file` is true if all running agents share a team file that differs from the monitor's.
     `without_heading` lists the tags and beacons. `site_maps` has the hash of each agent's site map, and `site_map`
     that of the monitor's."""
+    key: File = None
+    """Private key of a robot or a watcher, for a team with keys (default: its NAME.key beside the team file)."""
 
 
 def main(options: Options) -> None:
@@ -83,7 +85,7 @@ def main(options: Options) -> None:
     if options.site_map is not None and not options.browser:
         raise ConfigurationError("command line: --site-map needs --browser, which draws it; add --browser")
     site_map = draw_configured_map(team.configuration) if options.site_map is None else read_site_map(options.site_map)
-    with closing(Watcher(team, options.name)) as watcher:
+    with closing(Watcher(team, options.name, options.key)) as watcher:
         if options.browser:
             from dgorl.cli.browser import browse  # Bokeh is optional.
 

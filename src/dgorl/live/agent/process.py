@@ -30,6 +30,7 @@ from dgorl.live.telemetry.report import Report, with_lateness, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
+from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.journal.companions import MARK, find_companion
 from dgorl.protocol.journal.file import make_folder, set_aside
 from dgorl.protocol.journal.journal import LIMIT, Journal, Synchronous
@@ -156,7 +157,7 @@ class _Process:
         try:
             if self.stop.received:  # The clock may still be behind the journal.
                 return
-            self._connect(setup.team)
+            self._connect(setup.team, self._signer)
             try:
                 self._open_inputs()
                 agent = self._agent(journal)
@@ -366,10 +367,10 @@ class _Process:
             team = TeamFile.read(current.path)
             if team.team != current.team or robot not in team.robots:
                 raise ConfigurationError(f"{current.path}: must still list {robot} in team {current.team}")
-            team.signer(robot, self.setup.key)
+            signer = team.signer(robot, self.setup.key)
             keeps_estimate = team.only_adds_robots_to(current)
-            if team.transport != current.transport or team.robots != current.robots:
-                self._reconnect(agent, team)
+            if (team.transport, team.robots, team.watchers) != (current.transport, current.robots, current.watchers):
+                self._reconnect(agent, team, signer)
             if keeps_estimate:
                 agent.extend_team(team)
         except DgorlError as error:
@@ -380,16 +381,16 @@ class _Process:
         fields = {"added": sorted(team.robots.keys() - current.robots.keys()), "estimator_restarts": not keeps_estimate}
         log.info("the team file was reloaded", extra={"fields": fields})
 
-    def _reconnect(self, agent: Agent, team: TeamFile) -> None:
-        """Replace the transport by the one that ``team`` configures.
+    def _reconnect(self, agent: Agent, team: TeamFile, signer: Signer) -> None:
+        """Replace the transport by the one that ``team`` configures. That ends the links of keys that it lacks.
 
         If connecting fails, the previous transport is restored and DgorlError is raised.
         """
         self.transport.close()
         try:
-            self._connect(team)
+            self._connect(team, signer)
         except DgorlError:
-            self._connect(self.setup.team)
+            self._connect(self.setup.team, self._signer)
             raise
         finally:
             agent.transport = self.transport
@@ -421,10 +422,10 @@ class _Process:
             log.info("no more measurements on stdin")
         return lines
 
-    def _connect(self, team: TeamFile) -> None:
+    def _connect(self, team: TeamFile, signer: Signer) -> None:
         setup = self.setup
-        members = team.roster.robots
-        self.network = make_transport(team.team, setup.robot, team.transport, self.now, team.path.parent, members)
+        section = team.network_for(signer)
+        self.network = make_transport(team.team, setup.robot, section, self.now, team.path.parent, team.roster.robots)
         self.interfaces, self._group = Interfaces(team.transport), team.transport.group
         self._check_interfaces(self.network)
         self.transport: Transport = self.network

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from dgorl.errors import DgorlError
 from dgorl.live.agent.robot_clock import READY
+from dgorl.protocol.journal.companions import open_privately
 
 STARTUP_TIMEOUT_S = 60.0
 """The longest time in seconds that an agent may take to become ready."""
@@ -21,7 +22,7 @@ class AgentProcess:
 
     def __init__(self, command: Sequence[str], reports: Path, messages: Path) -> None:
         self._messages = messages
-        with reports.open("ab") as out, messages.open("ab") as errors:
+        with open(reports, "ab", opener=open_privately) as out, open(messages, "ab", opener=open_privately) as errors:
             self._process = subprocess.Popen(
                 command,
                 stdin=subprocess.PIPE,
@@ -30,6 +31,11 @@ class AgentProcess:
                 env={**os.environ, "OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1"},
                 start_new_session=True,  # Ctrl-C must reach only the fleet, which then stops the agents.
             )
+
+    @property
+    def pid(self) -> int:
+        """The ID of the process."""
+        return self._process.pid
 
     def wait_until_ready(self) -> None:
         """Wait until the agent only needs its start time. Raises DgorlError if it exits or takes too long."""

@@ -24,10 +24,13 @@ from dgorl.runtime.backports import StrEnum
 
 MODES = ("peer", "client")
 ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"
-ANY_PORT = "{protocol}/0.0.0.0:0"
-LOOPBACK_PORT = "{protocol}/127.0.0.1:0"
+ANY_PORT = "tcp/0.0.0.0:0"
+LOOPBACK_PORT = "tcp/127.0.0.1:0"
 _LOOPBACK = re.compile(r"\w+/(127\.|localhost:|\[::1\])")
 ROUTER_PATIENCE_MS = 5000
+ENCRYPTED_PROTOCOLS = {"tcp": "tls", "tls": "tls", "udp": "quic", "quic": "quic"}
+"""The protocol that an encrypted link uses for each protocol that an endpoint may name."""
+WITHOUT_ENCRYPTION = "`encrypt: false` under `transport`"
 
 
 @dataclass(frozen=True)
@@ -37,6 +40,15 @@ class Tls:
     authority: str
     certificate: str
     key: str
+
+
+@dataclass(frozen=True)
+class Certificates:
+    """The PEM texts with which one machine takes part in mutual TLS, each in base64."""
+
+    anchors: str
+    own: str
+    private_key: str = field(repr=False)
 
 
 @dataclass(frozen=True)
@@ -58,15 +70,24 @@ class Network:
     tls: Tls | None = None
     implementation: str = ZENOH
     """The transport class as ``module:Class``. See :func:`make_transport`."""
+    encrypt: bool = False
+    """Whether all links use mutual TLS. In a team file, the default is true if it has keys or ``tls``."""
+    certificates: Certificates | None = None
+    """What this machine has derived from the team's keys. It is no setting: ``TeamFile.network_for`` adds it."""
+
+    @property
+    def needs_keys(self) -> bool:
+        """Whether the links are encrypted with the team's keys, and not with the files of ``tls``."""
+        return self.encrypt and self.tls is None
 
 
-def read_network(section: Mapping[str, Any], robots: Collection[str], source: str) -> Network:
+def read_network(section: Mapping[str, Any], robots: Collection[str], source: str, *, has_keys: bool) -> Network:
     """Validate a ``transport`` section. Multicast discovery is the default if it gives no endpoints.
 
     ``robots`` are the names that may have addresses. Raises ConfigurationError with a message that begins with
     ``source``.
     """
-    known = [f.name for f in fields(Network)]
+    known = [f.name for f in fields(Network) if f.name != "certificates"]
     for key in section:
         _require(key in known, source, f"unknown setting `transport.{key}`{nearest(str(key), known)}")
     addresses = _texts(section.get("addresses", {}), source, "addresses")
@@ -85,13 +106,20 @@ def read_network(section: Mapping[str, Any], robots: Collection[str], source: st
     words["interface"] = coerced(words["interface"], Literal["auto"])
     _require(words["mode"] in MODES, source, f"`transport.mode` must be peer or client, got {words['mode']!r}")
     tls = _tls(section["tls"], source) if section.get("tls") is not None else None
+    encrypt = coerced(section.get("encrypt", has_keys or tls is not None), bool)
+    _require(isinstance(encrypt, bool), source, f"`transport.encrypt` must be true or false, got {encrypt!r}")
+    _require(encrypt or tls is None, source, "`transport.tls` contradicts `encrypt: false`; remove one of them")
+    needs = "`transport.encrypt` needs keys; create them with `dgorl keys`, and remove `insecure`"
+    _require(not encrypt or has_keys or tls is not None, source, needs)
     for endpoint in (*addresses.values(), *connect):
         protocol, _, address = endpoint.partition("/")
         _require(bool(protocol and address), source, f"{endpoint!r} is not an endpoint such as tcp/10.0.0.1:7451")
         _require(
             tls is None or protocol in ("tls", "quic"), source, f"{endpoint!r} must begin with tls/, as `tls` is on"
         )
-    return Network(MappingProxyType(addresses), tuple(connect), multicast=multicast, tls=tls, **words)
+        unfit = f"{endpoint!r} cannot be encrypted; use a tcp/ endpoint, or set {WITHOUT_ENCRYPTION}"
+        _require(not encrypt or can_encrypt(endpoint), source, unfit)
+    return Network(MappingProxyType(addresses), tuple(connect), multicast=multicast, tls=tls, encrypt=encrypt, **words)
 
 
 def make_transport(
@@ -108,7 +136,7 @@ def make_transport(
 
     ``clock`` returns the robot's time in seconds, and relative paths start from ``folder``. ``members`` are the team's
     robots. ``watching`` is set for a monitor, which only receives. Raises ConfigurationError if the class cannot be
-    imported or is not a transport.
+    imported or is not a transport, or if the team encrypts and the class does not declare ``encrypts = True``.
     """
     module, _, name = network.implementation.partition(":")
     try:
@@ -118,6 +146,9 @@ def make_transport(
         raise ConfigurationError(what) from error
     if not all(hasattr(made, method) for method in ("join", "nameless", "send", "poll", "present", "traffic", "close")):
         raise ConfigurationError(f"`transport.implementation`: {network.implementation} is not a transport")
+    if network.encrypt and not getattr(made, "encrypts", False):
+        remedy = f"set {WITHOUT_ENCRYPTION}, or give the class `encrypts = True` if it does"
+        raise ConfigurationError(f"`transport.implementation`: {network.implementation} does not encrypt; {remedy}")
     transport: NetworkTransport = made(team, robot, network, clock, folder, members, watching=watching)
     return transport
 
@@ -129,11 +160,10 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
     """
     every = watching or robot not in network.addresses
     earlier = [address for name, address in sorted(network.addresses.items()) if every or name < robot]
-    protocol = "tcp" if network.tls is None else "tls"
-    listen = [network.addresses.get(robot, ANY_PORT.format(protocol=protocol))]
+    listen = [network.addresses.get(robot, ANY_PORT)]
     if robot not in network.addresses and any(map(_LOOPBACK.match, (*earlier, *network.connect))):
         # Of a wildcard, Zenoh announces only the other addresses, which a computer without a network lacks.
-        listen.append(LOOPBACK_PORT.format(protocol=protocol))
+        listen.append(LOOPBACK_PORT)
     settings: dict[str, Any] = {
         "mode": network.mode,
         "listen/endpoints": listen if network.mode == "peer" and not watching else [],
@@ -152,20 +182,42 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
         # The team's messages are far smaller. Without a limit, a foreign message could exhaust the memory.
         "transport/link/rx/max_message_size": 2**20,
     }
-    if network.tls is not None:
-        paths = {name: _path(getattr(network.tls, name), robot, folder) for name in ("authority", "certificate", "key")}
-        endpoints = (*network.addresses.values(), *network.connect)
-        settings |= {
-            # Otherwise Zenoh would also connect over plain TCP to any peer that scouting or gossip announces.
-            "transport/link/protocols": sorted({"tls", *(endpoint.partition("/")[0] for endpoint in endpoints)}),
-            "transport/link/tls/root_ca_certificate": paths["authority"],
-            "transport/link/tls/enable_mtls": True,
-            "transport/link/tls/close_link_on_expiration": True,
-        }
+    if network.encrypt or network.tls is not None:
         for side in ("listen", "connect"):
-            settings[f"transport/link/tls/{side}_certificate"] = paths["certificate"]
-            settings[f"transport/link/tls/{side}_private_key"] = paths["key"]
+            settings[f"{side}/endpoints"] = [_encrypted(endpoint) for endpoint in settings[f"{side}/endpoints"]]
+        protocols = {_encrypted(each).partition("/")[0] for each in (*network.addresses.values(), *network.connect)}
+        # Otherwise Zenoh would also connect over plain TCP to any peer that scouting or gossip announces.
+        settings["transport/link/protocols"] = sorted({"tls", *protocols})
+        settings |= {f"transport/link/tls/{key}": value for key, value in _tls_settings(network, robot, folder).items()}
     return settings
+
+
+def _tls_settings(network: Network, robot: str, folder: Path) -> dict[str, Any]:
+    """Return Zenoh's section ``transport/link/tls``. Without any certificates, Zenoh can make no link."""
+    settings: dict[str, Any] = {"enable_mtls": True}
+    if network.tls is not None:
+        settings["root_ca_certificate"] = _path(network.tls.authority, robot, folder)
+        settings["close_link_on_expiration"] = True
+        for side in ("listen", "connect"):
+            settings[f"{side}_certificate"] = _path(network.tls.certificate, robot, folder)
+            settings[f"{side}_private_key"] = _path(network.tls.key, robot, folder)
+    elif network.certificates is not None:
+        settings["root_ca_certificate_base64"] = network.certificates.anchors
+        settings["verify_name_on_connect"] = False  # A key identifies a member, whatever address it has.
+        for side in ("listen", "connect"):
+            settings[f"{side}_certificate_base64"] = network.certificates.own
+            settings[f"{side}_private_key_base64"] = network.certificates.private_key
+    return settings
+
+
+def can_encrypt(endpoint: str) -> bool:
+    """Return whether Zenoh has an encrypted protocol for an endpoint."""
+    return endpoint.partition("/")[0] in ENCRYPTED_PROTOCOLS
+
+
+def _encrypted(endpoint: str) -> str:
+    protocol, _, address = endpoint.partition("/")
+    return f"{ENCRYPTED_PROTOCOLS[protocol]}/{address}"
 
 
 def _lowercase_protocol(endpoint: str) -> str:

@@ -3,7 +3,7 @@
 Messages use the keys ``dgorl/TEAM/ROBOT/CHANNEL``, and presence uses the liveliness tokens ``dgorl/TEAM/ROBOT/alive``.
 The channels are ``bundles``, ``digest`` and ``requests`` for gossip, ``estimate`` and ``details`` for monitors, and
 ``rounds`` for distributed optimization.
-Anyone on the network can publish under any key, so only a message's signature proves its sender.
+Every machine that has a link can publish under any key, so only a message's signature proves its sender.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ import zenoh
 from zenoh.handlers import Callback
 
 from dgorl.errors import DgorlError
-from dgorl.live.transport.network import Network, zenoh_settings
+from dgorl.live.transport.network import WITHOUT_ENCRYPTION, Network, zenoh_settings
 from dgorl.live.transport.transport import (
     CHANNELS,
     DETAILS,
@@ -74,6 +74,8 @@ class ZenohTransport:
     digests and telemetry and sends nothing. Raises ConfigurationError if a TLS file is missing from ``folder``.
     """
 
+    encrypts = True
+
     def __init__(
         self,
         team: str,
@@ -97,6 +99,7 @@ class ZenohTransport:
         self._rates = {name: Bucket(RATE, BURST) for name in members}
         self._others = Bucket(RATE, BURST)
         self._settings = zenoh_settings(network, robot, folder, watching=watching)
+        self._needs_router_with_keys = network.needs_keys and network.mode == "client"
         self._team, self._own = team, f"dgorl/{team}/{robot}"
         self._publishers: dict[str, zenoh.Publisher] = {}
         self._session: zenoh.Session | None = None
@@ -106,7 +109,13 @@ class ZenohTransport:
 
         Call this once, because nothing is sent or received before. Raises NetworkError on failure.
         """
-        self._session = open_session(self._settings)
+        try:
+            self._session = open_session(self._settings)
+        except NetworkError as error:
+            if not self._needs_router_with_keys:
+                raise
+            remedy = f"a router that has no key of the team needs `transport.tls`, or {WITHOUT_ENCRYPTION}"
+            raise NetworkError(f"{error}; {remedy}") from error
         watching = self._robot is None
         # Direct callbacks avoid an unbounded queue. If this process is slow, the senders drop messages instead.
         for channel in WATCHED if watching else GOSSIPED:

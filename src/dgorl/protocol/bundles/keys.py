@@ -46,16 +46,17 @@ class Key:
     """A robot's private key. ``robot`` is the owner's name, if the key file states it."""
 
     def __init__(self, private: Ed25519PrivateKey, robot: str | None = None) -> None:
-        self._private, self.robot = private, robot
+        self.private = private
+        self.robot = robot
 
     @property
     def public(self) -> str:
         """The public key in base64."""
-        return b64encode(self._private.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)).decode()
+        return b64encode(self.private.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)).decode()
 
     def sign(self, data: bytes) -> bytes:
         """Return the 64-byte Ed25519 signature of the data."""
-        return self._private.sign(data)
+        return self.private.sign(data)
 
 
 class _Unsigned:

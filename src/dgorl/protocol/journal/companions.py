@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 MARK = "-mark"
 PENDING = "-pending"
 WAL = "-wal"
+OWNER_ONLY = 0o600
+"""The mode of a journal's files, which hold the paths of all robots and tagged people."""
 
 
 def follow_link(journal: Path) -> Path:
@@ -24,6 +27,17 @@ def find_companion(journal: Path, suffix: str) -> Path:
     if suffix not in (MARK, PENDING):
         return beside_target
     return max(beside_target, Path(f"{journal}{suffix}"), key=_modified_ns)
+
+
+def open_privately(path: str | Path, flags: int) -> int:
+    """Return a descriptor, as the ``opener`` of ``open`` does. Only its owner can read a file that this creates."""
+    return os.open(path, flags | os.O_CLOEXEC, OWNER_ONLY)
+
+
+def make_private(path: Path) -> None:
+    """Let only its owner read a file that may exist. Releases up to 0.12.0 left that to the umask."""
+    with suppress(OSError):  # A file system such as FAT has no modes, and the robot must run on it too.
+        path.chmod(OWNER_ONLY)
 
 
 def companion_size(journal: Path, suffix: str) -> int:

@@ -21,7 +21,15 @@ from typing import NamedTuple
 import msgspec
 from platformdirs import user_state_path
 
-from dgorl.protocol.journal.companions import MARK, PENDING, WAL, find_companion
+from dgorl.protocol.journal.companions import (
+    MARK,
+    OWNER_ONLY,
+    PENDING,
+    WAL,
+    find_companion,
+    make_private,
+    open_privately,
+)
 from dgorl.protocol.journal.entries import Entries, RestoredState
 from dgorl.protocol.journal.failures import is_environmental
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, sync_folder
@@ -110,12 +118,15 @@ def open_journal(path: Path, facts: Mapping[str, str], keep: float, *, marked: b
         whole, aside = None, set_aside(path)
     if whole is None:
         try:
+            path.touch(OWNER_ONLY)  # SQLite gives its other files the mode of this one.
             create(path, facts)
             whole = _open_intact(path, keep)
-        except sqlite3.Error as error:
+        except (sqlite3.Error, OSError) as error:
             before = f"cannot be read, set aside as {aside.name}; a new one " if aside else ""
             raise JournalError(f"{path}: {before}cannot be created: {error}") from error
         assert whole is not None
+    for suffix in (*SUFFIXES, MARK):
+        make_private(find_companion(path, suffix))
     return Opened(*whole, aside)
 
 
@@ -172,6 +183,7 @@ def set_aside(path: Path, label: str = "unreadable", number: int = 1) -> Path:
     try:
         for suffix in suffixes:
             if find_companion(path, suffix).exists():
+                make_private(find_companion(path, suffix))
                 find_companion(path, suffix).rename(find_companion(target, suffix))
     except OSError as error:
         raise JournalError(f"{path}: cannot be used or set aside: {error.strerror}; move it away") from error
@@ -225,7 +237,7 @@ class Mark:
         self.path = find_companion(journal, MARK)
         self._boot = boot()
         try:
-            self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+            self._file = open_privately(self.path, os.O_RDWR | os.O_CREAT)
         except OSError as error:
             raise JournalError(f"{self.path}: cannot be opened: {error.strerror}") from error
         try:

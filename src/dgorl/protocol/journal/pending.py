@@ -19,7 +19,7 @@ from pathlib import Path
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name
-from dgorl.protocol.journal.companions import PENDING, find_companion
+from dgorl.protocol.journal.companions import PENDING, find_companion, open_privately
 from dgorl.protocol.journal.entries import Entry
 
 PAGE_BYTES = 4096
@@ -71,12 +71,12 @@ class PendingFile:
         if base is not None:
             self._is_new = True
             self._synced_bytes = 0
-        with self.path.open("wb" if base else "ab") as file:
+        with open(self.path, "wb" if base else "ab", opener=open_privately) as file:
             file.write(b"".join(map(_framed, bodies)))
 
     def sync(self) -> None:
         """Flush the records to the disk, so that they survive a power cut. Raises OSError."""
-        with self.path.open("ab") as file:
+        with open(self.path, "ab", opener=open_privately) as file:
             file.write(_padding(file.tell(), file.tell() - self._synced_bytes))
             file.flush()
             os.fsync(file.fileno())
