@@ -58,7 +58,7 @@ def optimize(problem: Problem, tolerance: float) -> tuple[Array, int, str]:
         moved = float(np.abs(poses - before).max())
         if moved < tolerance:
             return poses, done, "converged" if moved > 0 else "stalled"
-    return poses, done, "stalled" if ran < batch else "max_iterations"
+    return poses, done, "stalled" if ran < batch else "max_iterations"  # type: ignore[possibly-undefined]
 
 
 @cache

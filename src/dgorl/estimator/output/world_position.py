@@ -100,14 +100,14 @@ def _multilaterate(circles: Array) -> _Position | None:
         information = jacobians.swapaxes(1, 2) @ jacobians
         gradients = jacobians.swapaxes(1, 2) @ residuals[..., None]
         points = points + np.linalg.solve(information + np.eye(2), gradients)[..., 0]  # Damped by a prior of 1 m.
-    costs = (residuals**2).sum(axis=1)
+    costs = (residuals**2).sum(axis=1)  # type: ignore[possibly-undefined]
     best = int(costs.argmin())
     if np.abs(residuals[best]).max() > OUTPUT.circle_misfit_sigmas:
         return None
     # With beacons on one line, the flipped position fits too. The covariance then covers both.
     rivals = points[costs <= costs[best] + OUTPUT.rival_position_cost] - points[best]
     farthest = rivals[np.linalg.norm(rivals, axis=1).argmax()]
-    return points[best], np.linalg.inv(information[best] + 1e-6 * np.eye(2)) + np.outer(farthest, farthest)
+    return points[best], np.linalg.inv(information[best] + 1e-6 * np.eye(2)) + np.outer(farthest, farthest)  # type: ignore[possibly-undefined]
 
 
 def _find_initial_guesses(circles: Array) -> Array:
