@@ -88,7 +88,7 @@ def _fit(table: Array, places: Array) -> tuple[Array, Array] | None:
         weights /= 1.0 + (size / (OUTLIER_SIGMAS * 1.4826 * np.median(size) + 1e-3)) ** 2
         normal, right = weights[:, None, None] * projections, weights[:, None] * residuals
         before, offsets = offsets, offsets + _solve(normal, right)
-    if (counts >= LEAST_SAMPLES).sum() < LEAST_SECTORS:
+    if (counts >= LEAST_SAMPLES).sum() < LEAST_SECTORS:  # type: ignore[possibly-undefined]
         return None
 
     def estimate(keep: Mask) -> Array:

@@ -167,7 +167,7 @@ def _fit_scales_and_lag(
         before, parameters = parameters, fit_free_coefficients(design, target, DEFAULTS, free)
         if np.abs(parameters - before).max() < 1e-3:
             break
-    _, half = jackknife(lambda keep: fit_free_coefficients(design[keep], target[keep], DEFAULTS, free), stamps)
+    _, half = jackknife(lambda keep: fit_free_coefficients(design[keep], target[keep], DEFAULTS, free), stamps)  # type: ignore[possibly-undefined]
     parameters[2] = max(parameters[2], 0.0)
     return {
         name: interval(parameters[k], half[k], least=0.0) for k, name in enumerate(PARAMETERS) if free[k]

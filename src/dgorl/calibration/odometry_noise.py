@@ -66,8 +66,8 @@ def fit_noise(error: Array, steps: Array, stamps: Array) -> tuple[dict[str, Valu
     def unconstrained(keep: Mask) -> Array:
         return np.asarray(np.linalg.lstsq(weighted[keep], target[keep], rcond=None)[0])
 
-    _, half = jackknife(unconstrained, np.repeat(stamps, 3)[is_inlier])
-    ends = np.sqrt([variances, np.maximum(variances - half, 0.0), variances + half]).T
+    _, half = jackknife(unconstrained, np.repeat(stamps, 3)[is_inlier])  # type: ignore[possibly-undefined]
+    ends = np.sqrt([variances, np.maximum(variances - half, 0.0), variances + half]).T  # type: ignore[possibly-undefined]
     rates = {}
     for name, (value, low, high) in zip(RATES, ends.tolist(), strict=True):
         floor = MIN_RATES.get(name, 0.0)

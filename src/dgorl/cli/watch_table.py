@@ -68,11 +68,10 @@ class _Fitted:
     without_heading: Collection[str]
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        for left_out in LEFT_OUT:
-            table = self._table(left_out)
-            if Measurement.get(console, options.update(max_width=1000), table).maximum <= options.max_width:
-                break
-        yield table
+        unlimited = options.update(max_width=1000)
+        tables = map(self._table, LEFT_OUT)
+        fitting = (each for each in tables if Measurement.get(console, unlimited, each).maximum <= options.max_width)
+        yield next(fitting, None) or self._table(LEFT_OUT[-1])
 
     def _table(self, left_out: Collection[int]) -> Table:
         table = Table(box=box.SIMPLE_HEAD, padding=(0, 1, 0, 0), show_edge=False, pad_edge=False)

@@ -102,4 +102,4 @@ def _align(first: Points, second: Points, distances: Array) -> Iterator[float]:
             dx, dy, dtheta = np.linalg.lstsq(weights[:, None] * jacobian, -weights * errors, rcond=None)[0]
             center += complex(dx, dy)
             arms *= np.exp(1j * dtheta)
-        yield float(np.median(np.abs(errors)))
+        yield float(np.median(np.abs(errors)))  # type: ignore[possibly-undefined]

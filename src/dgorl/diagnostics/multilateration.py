@@ -251,7 +251,7 @@ class _Solver:
             positions = _search(places, meters, squared_rises, self._rounds.sigmas)
             for _ in range(_ITERATIONS):
                 positions = self._step(positions)
-        residuals = self._linearize(positions)[0]
+        residuals = self._linearize(positions)[0]  # type: ignore[possibly-undefined]
         place = self._corrected()[0][self._moved][0] if self._moved.any() else np.zeros(2)
         covariance = np.linalg.inv(self._information)[3:, 3:] * self._moved.sum()
         sigma = float(np.sqrt(np.abs(np.linalg.eigvalsh(covariance)).max()))

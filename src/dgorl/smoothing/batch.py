@@ -80,6 +80,7 @@ def optimize_batch(
     A group whose graph leaves a pose undetermined is left out.
     """
     configuration, levels, is_final = view.configuration, dict[Source, Level](), False
+    solutions: list[Solution] = []
     for rounds_left in reversed(range(SMOOTHING.max_rounds)):
         solutions = []
         for builder, paths in guesses:

@@ -204,8 +204,8 @@ def mixture_moments(widest: Array, pull: Array, groups: Sequence[Group], cases: 
                 apart.append((np.sqrt(weight)[:, None] * (variances - new) * drawn) @ gain)
         mean = covariance @ pull + (changes * (gains @ pull)) @ gains
         covariance = covariance + (gains.T * (changes + wider)) @ gains
-    root = np.vstack(apart)
-    return mean, covariance + root.T @ root
+    root = np.vstack(apart)  # type: ignore[possibly-undefined]
+    return mean, covariance + root.T @ root  # type: ignore[possibly-undefined]
 
 
 def _shares(logarithms: Array) -> Array:

@@ -98,7 +98,7 @@ class Graph:
                     .poses[0]
                 )
         is_used = list(self._is_among_pieces)
-        if (found := find_blocked(judging, poses)) is not None:
+        if (found := find_blocked(judging, poses)) is not None:  # type: ignore[possibly-undefined]
             is_used[found[0]] = is_used[found[0]] & ~found[1]
         window = replace(self.window, problem=self._weighted(poses, is_used))
         solution = optimize_window(self.view.configuration, window, none, SMOOTHING.tolerance)

@@ -250,7 +250,7 @@ class Smoother:
                 break
             sensors = batch.sensors
             guesses = [(each.builder, paths or each.paths) for each, paths in zip(batch.solutions, better, strict=True)]
-        return batch, rivals
+        return batch, rivals  # type: ignore[possibly-undefined]
 
     def _calibration(self, batch: Batch) -> TeamCalibration | None:
         found = calibration_of(
