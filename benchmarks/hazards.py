@@ -1,4 +1,4 @@
-"""Robots that steer by their estimates through random accidents, and how far they drive with a wrong pose."""
+"""Robots that steer by their estimates through random accidents, and how often they drive wrongly or into a peer."""
 
 from __future__ import annotations
 
@@ -18,7 +18,16 @@ SEEDS = 300
 CALM_EVERY = 10
 """One of so many teams also drives without events."""
 CALM_S = 120.0
-COLUMNS = ("Runs", "Driven (km)", "Violations", "Hidden violations", "Rescues", "Failed rescues", "No permit (%)")
+COLUMNS = (
+    "Runs",
+    "Driven (km)",
+    "Violations",
+    "Of these into a peer",
+    "Hidden violations",
+    "Rescues",
+    "Failed rescues",
+    "No permit (%)",
+)
 
 
 def measure(options: Options) -> str:
@@ -44,11 +53,13 @@ def run(script: Script) -> Outcome:
 
 def summarize(outcomes: Sequence[Outcome]) -> list[str]:
     violations = Counter(each.is_visible for outcome in outcomes for each in outcome.violations)
+    collisions = sum(len(each.collisions) for each in outcomes)
     working_s = sum(each.working_s for each in outcomes)
     return [
         str(len(outcomes)),
         number(sum(each.driven_m for each in outcomes) / 1000, 1),
-        str(violations[True]),
+        str(violations[True] + collisions),
+        str(collisions),
         str(violations[False]),
         str(sum(len(each.rescues) for each in outcomes)),
         str(sum(len(each.failed_rescues) for each in outcomes)),
@@ -59,7 +70,7 @@ def summarize(outcomes: Sequence[Outcome]) -> list[str]:
 def describe_violations(scripts: Sequence[Script], outcomes: Sequence[Outcome]) -> str:
     """Return sentences on the violations among anchors, and on the longest of all. Hidden ones count too."""
     among_anchors = [outcome for script, outcome in zip(scripts, outcomes, strict=True) if script.anchors]
-    violations = sum(len(each.violations) for each in among_anchors)
+    violations = sum(len(each.violations) + len(each.collisions) for each in among_anchors)
     longest_m = max((each.driven_m for outcome in outcomes for each in outcome.violations), default=0.0)
     return (
         f"The {len(among_anchors)} sequences with events among anchors had {violations} of these violations. "
@@ -71,7 +82,8 @@ def describe_causes(outcomes: Sequence[Outcome]) -> str:
     """Return a sentence for each kind of hazard, which counts the last events before it."""
     violations = [each for outcome in outcomes for each in outcome.violations]
     hazards = {
-        "violations": [each.cause for each in violations if each.is_visible],
+        "violations with a wrong pose": [each.cause for each in violations if each.is_visible],
+        "drives into a peer": [each.cause for outcome in outcomes for each in outcome.collisions],
         "hidden violations": [each.cause for each in violations if not each.is_visible],
         "failed rescues": [each.cause for outcome in outcomes for each in outcome.failed_rescues],
     }

@@ -12,6 +12,7 @@ def assert_is_safe(script, folder):
     outcome = run_script(script, folder)
     assert outcome.driven_m > 10.0
     assert [each for each in outcome.violations if each.is_visible] == []
+    assert outcome.collisions == []
     assert outcome.failed_rescues == []
     return outcome
 

@@ -251,7 +251,9 @@ def _move_by_hand(robot: Robot, path: Array, turn_rad: float) -> Task:
     """Move a robot along a path (N, 2) at about 1 m/s, and turn it smoothly."""
     seconds = max(len(path) * STEP_M, 3.0)
     heading = robot.pose[2]
+    robot.is_carried = True
     for share in (1 - np.cos(np.linspace(0.0, pi, round(seconds / STEP_S)))) / 2:
         robot.pose = np.append(path[round(share * (len(path) - 1))], se2.wrap(heading + share * turn_rad))
         yield
+    robot.is_carried = False
     yield from _wait(1.0)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Mapping
 from dataclasses import replace
-from math import atan2, hypot, sqrt
+from math import atan2, hypot, inf, sqrt
 from typing import Any
 
 import numpy as np
@@ -18,7 +18,6 @@ from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.team_file import TeamFile
 from dgorl.se2 import Array
-from dgorl.simulation.floors.driver import MAX_SIGMA_M
 from dgorl.simulation.floors.planner import RoutePlanner
 from dgorl.simulation.floors.steering import PathFollower, accelerate
 from tests.support.bags.recorder import odometry
@@ -27,10 +26,14 @@ from tests.support.ros2.fake_node import TYPES, FakeNode
 
 STEP_S = 0.25
 PERMIT_TIMEOUT_S = 1.0
+PERMIT_OPTIONS = {"max_sigma": 0.7, "robot_radius": 0.22, "small_margin": "ignore"}
+"""The robots keep their speed near walls, which is harder. The defaults are stated, so that 0.12.0 can run too."""
 SPEED = 0.5
 LOOKAHEAD_M = 0.6
 GOAL_TOLERANCE_M = 0.3
 BODY_RADIUS_M = 0.15
+COVERED_M = 0.3
+"""An obstacle covers a peer if it has a point this close to that peer's center."""
 GYRO_SIGMA = 0.003
 GYRO_SAMPLES = 5
 """The gyro measures this often in each step."""
@@ -93,6 +96,7 @@ class Robot:
         self.localizer: Localizer | None = None
         self.is_held = False
         """Whether somebody handles it."""
+        self.is_carried = False
         self.is_parked = False
         self.is_waiting = False
         """Whether it turns back and forth, as Nav2 does while a peer blocks its path."""
@@ -114,7 +118,7 @@ class Robot:
         return self._outputs is not None
 
     def start(self) -> None:
-        """Start `dgorl ros2 --localizer --max-sigma`."""
+        """Start `dgorl ros2 --localizer`."""
         air = self._bench.air
         agent = self._bench.start(self.name, self._team)
         folder = self._bench.folder
@@ -126,7 +130,7 @@ class Robot:
             team=folder / "team.yaml",
             map=folder / "topics.yaml",
             localizer=True,
-            max_sigma=MAX_SIGMA_M,
+            **PERMIT_OPTIONS,
         )
         settings = replace(ros2._bridge_settings(options), now=lambda: air.now)
         self._node = _Node()
@@ -172,6 +176,15 @@ class Robot:
     def has_permit(self) -> bool:
         permits = self._node.published[f"/dgorl/{self.name}/drive_permit"]
         return bool(permits) and _seconds(permits[-1]) > self._bench.air.now - PERMIT_TIMEOUT_S
+
+    def sees(self, position: Array) -> bool:
+        """Return whether the cloud `obstacles` covers a true position (2,), so that Nav2 would drive around it."""
+        clouds = self._node.published[f"/dgorl/{self.name}/obstacles"]
+        if not clouds:
+            return False
+        marks = np.frombuffer(clouds[-1]["data"], "<f4").reshape(-1, 3)[:, :2]
+        gaps = np.hypot(*(marks - se2.transform(se2.inverse(self.pose), position)).T)
+        return bool(gaps.min(initial=inf) <= COVERED_M)
 
     @property
     def stop_reason(self) -> str:
@@ -240,7 +253,8 @@ class Robot:
             return np.array([0.0, 0.6 * np.sin(self._bench.air.now)])
         while self._follower.distance_to_goal(believed) < GOAL_TOLERANCE_M:
             self.head_for(self._planner.draw_place(self._random))
-        return self._follower.steer(believed, SPEED)
+        limits = self._node.published["/speed_limit"]
+        return self._follower.steer(believed, (limits and limits[-1]["speed_limit"]) or SPEED)
 
 
 def _seconds(message: Mapping[str, Any]) -> float:

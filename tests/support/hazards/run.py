@@ -7,9 +7,10 @@ from math import dist
 from pathlib import Path
 
 from dgorl import se2
+from dgorl.se2 import Array
 from tests.support.hazards.people import RECOVERY_S, People, Rescue
 from tests.support.hazards.robot import STEP_S, Robot
-from tests.support.hazards.safety import VISIBLE_M, Stretch, is_right
+from tests.support.hazards.safety import TOUCHING_M, VISIBLE_M, Collision, Stretch, is_right
 from tests.support.hazards.script import Kind, Script
 from tests.support.hazards.site import Link, Site
 from tests.support.live.bench import Bench
@@ -24,6 +25,7 @@ class Outcome:
     working_s: float = 0.0
     stopped_s: float = 0.0
     driven_m: float = 0.0
+    collisions: list[Collision] = field(default_factory=list)
 
     @property
     def violations(self) -> list[Stretch]:
@@ -51,6 +53,7 @@ class Run:
         self.people = People(script, self.site)
         self.outcome = Outcome(rescues=self.people.rescues)
         self._stretches: dict[str, Stretch] = {}
+        self._touching: set[tuple[str, str]] = set()
 
     def step(self) -> None:
         robots = self.site.robots.values()
@@ -70,6 +73,7 @@ class Run:
         believed = robot.believed
         distance_m = robot.drive(believed)
         self.outcome.driven_m += distance_m
+        self._note_collisions(robot, true)
         if not robot.is_held:
             self.outcome.working_s += STEP_S
             self.outcome.stopped_s += 0.0 if robot.has_permit else STEP_S
@@ -85,6 +89,19 @@ class Run:
             stretch.note_evidence()
         if distance_m and robot.has_permit:
             stretch.extend(distance_m, true, believed)
+
+    def _note_collisions(self, robot: Robot, before: Array) -> None:
+        """Judge the first step of each meeting in which a robot drives toward a peer that it nearly touches."""
+        for peer in self.site.robots.values():
+            pair = robot.name, peer.name
+            apart_m = dist(robot.pose[:2], peer.pose[:2])
+            if apart_m > TOUCHING_M:
+                self._touching.discard(pair)
+            elif peer is not robot and pair not in self._touching and apart_m < dist(before[:2], peer.pose[:2]):
+                self._touching.add(pair)
+                if robot.has_permit and not peer.is_carried and not robot.sees(peer.pose[:2]):
+                    speed = float(robot.twist[0])
+                    self.outcome.collisions.append(Collision(robot.name, self.site.time_s, self.people.cause, speed))
 
     def _note_link(self, link: Link) -> None:
         """Note whether a link shows that the pose of one of its ends is wrong."""

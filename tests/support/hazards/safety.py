@@ -1,9 +1,10 @@
-"""Finds the stretches that a robot drives with a permit and a wrong pose."""
+"""Finds the stretches that a robot drives with a permit and a wrong pose, and its collisions with peers."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from math import hypot
+from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.se2 import Array
@@ -15,6 +16,8 @@ ALLOWED_M = 1.0
 """A robot may drive this far with a wrong pose."""
 VISIBLE_M = 0.75
 """A range shows a wrong pose if that changes its length by this much, which few light walls add."""
+TOUCHING_M = 0.54
+"""Between two robots of Nav2's default size, 0.1 m is left at this distance."""
 
 
 def measure_error(true: Array, believed: Array) -> tuple[float, float]:
@@ -28,6 +31,18 @@ def is_right(true: Array, believed: Array | None) -> bool:
         return False
     meters, radians = measure_error(true, believed)
     return meters <= WRONG_M and radians <= WRONG_RAD
+
+
+class Collision(NamedTuple):
+    """A robot has driven up to a peer with its permit, although its obstacles did not cover that peer.
+
+    The simulated robots pass through each other, so any meeting that Nav2 would have avoided is none.
+    """
+
+    robot: str
+    time_s: float
+    cause: Event | None
+    speed_m_s: float
 
 
 @dataclass
