@@ -170,9 +170,11 @@ class LiftState:
             self._swayed_at = now
         return changes + self._update(now, LiftCause.IMU)
 
-    def set_flag(self, now: float, part: Hashable, *, is_raised: bool) -> list[Change]:
-        """Take the base's flag for one ``part``, such as a wheel."""
+    def set_flag(self, now: float, part: Hashable, *, is_raised: bool, is_change: bool = False) -> list[Change]:
+        """Take the base's flag for one ``part``, such as a wheel. ``is_change`` says that it had the other value."""
         changes = self.advance(now)
+        if is_change and not is_raised and not self._is_carried:  # The beginning of this lift was missed.
+            changes.append(Change(now, False, LiftCause.FLAG))
         if is_raised:
             self._raised_flags.add(part)
         else:

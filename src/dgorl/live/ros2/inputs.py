@@ -27,7 +27,7 @@ from dgorl.logs.bags.antennas import antenna_in
 from dgorl.logs.bags.initial_poses import InitialPoseReader
 from dgorl.logs.bags.lift_messages import flag_reader
 from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
-from dgorl.logs.bags.message_types import NAV_SAT_FIX
+from dgorl.logs.bags.message_types import NAV_SAT_FIX, WHEEL_DROPS
 from dgorl.logs.bags.tf_fixes import TfFixReader
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
@@ -241,7 +241,8 @@ class Inputs:
             if topic in self._sensors and self._map.stamps != "log":  # An old fix must not get its arrival time.
                 is_latched = self._sensors[topic].reader.is_latched
             receive = partial(self._receive, topic, subscription)
-            self._node.subscribe(topic, message_type, receive, is_latched, reliable=topic == self._operator_topic)
+            is_sent_once = topic == self._operator_topic or message_type in WHEEL_DROPS
+            self._node.subscribe(topic, message_type, receive, is_latched, reliable=is_sent_once)
         except (DgorlError, RuntimeError) as error:
             subscription.handlers = []
             fields = {"topic": topic, "why": str(error)}

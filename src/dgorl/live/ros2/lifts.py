@@ -19,7 +19,7 @@ _EXPLANATIONS = {
     (LiftCause.FLAG, False): "the base reports that the lift has ended, so the robot is relocalized",
     (LiftCause.IMU, True): (
         "the IMU shows a lift, so the odometry is ignored until the robot is put down; "
-        "if nobody has lifted it, check the IMU's `unit` and `up` in the topic map, or remove `detect_lifts`"
+        "if nobody has lifted it, check the IMU's `unit` and `up` in the topic map, or set `detect_lifts: false`"
     ),
     (LiftCause.IMU, False): "the lift that the IMU showed has ended, so the robot is relocalized",
 }
@@ -51,7 +51,8 @@ class LiveLifts:
     def set_flag(self, flag: Flag) -> None:
         """Take a message of the base."""
         with self._lock:
-            self._announce(self._state.set_flag(self._now(), flag.part, is_raised=flag.is_raised))
+            changes = self._state.set_flag(self._now(), flag.part, is_raised=flag.is_raised, is_change=flag.is_change)
+            self._announce(changes)
 
     def add_sway(self, sway: Sway) -> None:
         """Take what the IMU has shown. Call this with ``Sway.NONE`` too, so that a lift ends if the IMU is silent."""
@@ -59,7 +60,7 @@ class LiveLifts:
             return
         with self._lock:
             if self.flight.is_drone and not self._has_explained:
-                log.warning("`detect_lifts` does not apply, because the robot's height shows that it flies")
+                log.info("the IMU shows no lifts, because the robot's height shows that it flies")
                 self._has_explained = True
             self._announce(self._state.add_sway(self._now(), Sway.NONE if self.flight.is_drone else sway))
 

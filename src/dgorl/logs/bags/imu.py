@@ -63,7 +63,7 @@ class GyroReader:
         if not self.is_selected(message):
             return None
         if self.mounting in (None, Mounting.GRAVITY):
-            self._find_mounting(message)
+            self._find_mounting(message, stamp)
         omega, (x, y, z) = message.angular_velocity, self._up
         rate = omega.x * x + omega.y * y + omega.z * z
         if message.angular_velocity_covariance[0] == -1 or not abs(rate) < LARGEST_RATE:  # REP 145: -1 means absent.
@@ -80,7 +80,7 @@ class GyroReader:
         tilt_rate = [(rate - vertical * up) * self._scale for rate, up in zip(rates, self._up, strict=True)]
         return self._sway.add(stamp, tilt_rate)
 
-    def _find_mounting(self, message: Any) -> None:
+    def _find_mounting(self, message: Any, stamp: float) -> None:
         frame = message.header.frame_id
         if self._source.up is not None:
             self._set_up(self._source.up, Mounting.TOPIC_MAP)
@@ -89,7 +89,7 @@ class GyroReader:
             self._set_up(pose[2, :3].tolist(), Mounting.BASE_FRAME if is_base_frame else Mounting.TF)
         elif (code := named_convention(frame)) is not None:
             self._set_up(body_of(code).up.tolist(), Mounting.FRAME_NAME)
-        elif up := self._gravity.add([getattr(message.linear_acceleration, axis) for axis in "xyz"]):
+        elif up := self._gravity.add(stamp, [getattr(message.linear_acceleration, axis) for axis in "xyz"]):
             self._set_up(up, Mounting.GRAVITY)
         else:
             self._set_up(_Z_AXIS, None)

@@ -25,6 +25,8 @@ class Flag(NamedTuple):
 
     part: Hashable
     is_raised: bool
+    is_change: bool = False
+    """Whether the base reports only changes, so that a landing proves a lift."""
 
 
 def flag_reader(bag_map: BagMap, robot: str, definitions: Definitions, kind: str) -> Callable[[Any], Flag]:
@@ -47,7 +49,7 @@ def flag_reader(bag_map: BagMap, robot: str, definitions: Definitions, kind: str
             values = value.get(message) if value.listed else [value.get(message)]
         except IndexError:  # A list of hazards is empty while there is none.
             values = []
-        return Flag(get_part(message), any(abs(each) > 0 for each in values))
+        return Flag(get_part(message), any(abs(each) > 0 for each in values), is_change=kind in WHEEL_DROPS)
 
     return read
 

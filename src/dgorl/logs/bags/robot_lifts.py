@@ -70,7 +70,7 @@ class RobotLifts:
         changes: list[Change] = []
         for stamp, item in sorted(evidence, key=itemgetter(0)):
             if isinstance(item, Flag):
-                changes += state.set_flag(stamp, item.part, is_raised=item.is_raised)
+                changes += state.set_flag(stamp, item.part, is_raised=item.is_raised, is_change=item.is_change)
             else:
                 changes += state.add_sway(stamp, item)
         onset = None

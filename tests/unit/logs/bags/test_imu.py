@@ -94,7 +94,7 @@ def test_the_robots_own_acceleration_does_not_pass_for_gravity(
 ) -> None:
     finder, samples = GravityFinder(), np.random.default_rng(0).normal(0.0, noise, (300, 3))
     samples[first : first + count, 0] += acceleration
-    found = [finder.add(sample) for sample in samples.tolist()]
+    found = [finder.add(k / 20, sample) for k, sample in enumerate(samples.tolist())]
     assert not any(found[60:])
 
 
@@ -102,6 +102,20 @@ def test_the_robots_own_acceleration_does_not_pass_for_gravity(
 def test_gravity_is_found_despite_vibration_and_a_late_driver(unit: float) -> None:
     finder, samples = GravityFinder(), unit * np.random.default_rng(0).normal((0.0, -9.81, 0.0), 1.5, (600, 3))
     samples[:40] = 0.0
-    found = [finder.add(sample) for sample in samples.tolist()]
+    found = [finder.add(k / 20, sample) for k, sample in enumerate(samples.tolist())]
     assert all(found[100:])
     np.testing.assert_allclose(found[-1] / np.linalg.norm(found[-1]), (0.0, -1.0, 0.0), atol=0.05)
+
+
+@pytest.mark.parametrize("rate_hz", [20, 200])
+@pytest.mark.parametrize("tilt", [0.3, 0.7, 1.6, 3.1])
+def test_gravity_is_found_again_after_a_tilted_boot_and_then_stays(tilt: float, rate_hz: int) -> None:
+    finder = GravityFinder()
+    samples = np.random.default_rng(0).normal(0.0, 0.1, (60 * rate_hz, 3))
+    samples[: 12 * rate_hz] += 9.81 * np.array([0.0, np.sin(tilt), np.cos(tilt)])
+    samples[12 * rate_hz :, 2] += 9.81
+    samples[40 * rate_hz : 42 * rate_hz, 0] += 2.0  # The robot accelerates.
+    found = [finder.add(k / rate_hz, sample) for k, sample in enumerate(samples.tolist())]
+    up = found[19 * rate_hz]
+    np.testing.assert_allclose(up / np.linalg.norm(up), (0.0, 0.0, 1.0), atol=0.02)
+    assert found[-1] == found[30 * rate_hz]
