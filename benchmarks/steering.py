@@ -14,7 +14,7 @@ from dgorl import Scenario
 from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.evaluation.floor import FloorAssessment
 from dgorl.evaluation.trials import assess_team
-from dgorl.occupancy.margin import HARMLESS_SPEED
+from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.files import OFFICE
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.simulation.floors.team import SteeredTeam

@@ -389,7 +389,10 @@ class Configuration:
     A relative path starts from the folder of the file that holds this setting. The map is read at once.
     """
     detect_lifts: bool = False
-    """Whether a ground robot counts as `carried` while its IMU rolls and pitches. It applies to ROS topics and bags."""
+    """Whether a ground robot counts as `carried` while its IMU rolls and pitches. It applies to ROS topics and bags.
+
+    For `dgorl ros2 --localizer`, the default is true.
+    """
     heights_from_odometry: bool = False
     """Whether the z of a robot's odometry is its height, unless it has others. It applies to files and ROS topics."""
     _: KW_ONLY

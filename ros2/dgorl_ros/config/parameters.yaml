@@ -10,10 +10,11 @@
     team_tf: false
     team_frame: "" # team
     transform_tolerance: "" # seconds; two updates
-    max_sigma: "" # meters; no drive_permit
-    robot_radius: "" # meters; no margin
+    max_sigma: "" # meters; 0.7
+    robot_radius: "" # meters; 0.22
     small_margin: slow
     harmless_speed: 0.15 # m/s
+    speed_limit_topic: speed_limit
     peer_radius: 0.3 # meters
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second

@@ -18,16 +18,16 @@ REQUIRED = {
 OPTIONAL = {
     "topic_map": "The YAML file that assigns topics to sensors. It is required.",
     "map": "Another name for topic_map.",
-    "key": "This robot's signing key.",
+    "key": "This robot's private key.",
     "base_frame": "The body frame (default: ROBOT/base_link, or base_link for a localizer).",
     "odom_frame": "The odometry frame (default: ROBOT/odom, or odom for a localizer).",
     "team_frame": "The team frame (default: team, or map for a localizer).",
     "tf_topic": "The TF topic (default: /tf, or tf in the namespace for a localizer).",
     "transform_tolerance": "How many seconds ahead the transform to odom is dated.",
     "max_sigma": "The largest standard deviation of the position at which a localizer permits driving, in meters.",
-    "robot_radius": "The radius for which a localizer with a site map publishes its margin to the walls, in meters.",
-    "small_margin": "What the robot does while that margin is small (slow, stop or ignore).",
-    "harmless_speed": "The speed limit at a small margin, in m/s.",
+    "robot_radius": "The radius of the robot for a localizer's drive permit, in meters.",
+    "small_margin": "What the robot does while its margin to the walls is small (slow, stop or ignore).",
+    "harmless_speed": "The speed limit at a small margin, and near a peer that is not located, in m/s.",
 }
 SWITCHES = {
     "localizer": "Take AMCL's place for Nav2 (true or false).",

@@ -14,7 +14,15 @@ from ament_index_python.packages import get_package_share_directory
 from dgorl_ros.errors import BringupError
 from dgorl_ros.names import to_ros_name
 from dgorl_ros.nav2_map import export_map, find_site_map
-from dgorl_ros.nav2_margin import SPEED_LIMIT_TOPIC, Content, find_limit_topic, find_radius, limit_speed
+from dgorl_ros.nav2_margin import (
+    SPEED_LIMIT_TOPIC,
+    Content,
+    find_limit_topic,
+    find_radius,
+    limit_speed,
+    limit_topic_of,
+    with_limit_topic,
+)
 from dgorl_ros.nav2_parameters import LIFECYCLE_MANAGER, combine_parameters
 from dgorl_ros.nav2_release import check_release
 from dgorl_ros.yaml_files import write_mapping
@@ -31,7 +39,7 @@ OPTIONAL = {
     "namespace": "The namespace of all nodes, of TF and of relative topic names.",
     "nav2_params": "A file with your changes to Nav2's parameters.",
     "dgorl_params": "A parameter file with further options of dgorl ros2.",
-    "key": "This robot's signing key.",
+    "key": "This robot's private key.",
     "stamped_cmd_vel": "Whether cmd_vel is a TwistStamped instead of a Twist (default: false on Jazzy, later true).",
     "robot_radius": "The radius for the margin to the walls, in meters (default: that of the local costmap).",
 }
@@ -73,7 +81,7 @@ def is_positive(text: str) -> bool:
 
 
 def write_parameters(arguments: dict[str, str]) -> tuple[str, Content]:
-    """Write Nav2's map and parameters to temporary files. Return the latter and its content."""
+    """Write Nav2's map and parameters to temporary files. Return the latter, and the user's parameters."""
     bringup = Path(get_package_share_directory("nav2_bringup"))
     check_release(bringup)
     folder = Path(mkdtemp(prefix="dgorl_nav2_"))
@@ -89,7 +97,7 @@ def write_parameters(arguments: dict[str, str]) -> tuple[str, Content]:
         find_share=get_package_share_directory,
     )
     file = folder / "parameters.yaml"
-    write_mapping(file, content)
+    write_mapping(file, with_limit_topic(content, limit_topic_of(arguments["robot"])))
     return str(file), content
 
 
@@ -103,6 +111,7 @@ def create_nodes(context: LaunchContext) -> list[Node]:
     parameter_file, content = write_parameters(arguments)
     options["robot_radius"] = arguments["robot_radius"] or str(find_radius(content))
     options["harmless_speed"] = str(limit_speed(content, float(arguments["harmless_speed"])))
+    options["speed_limit_topic"] = limit_topic_of(arguments["robot"])
     own_files = [arguments["dgorl_params"]] if arguments["dgorl_params"] else []
     agent = Node(
         package="dgorl_ros",
@@ -147,7 +156,7 @@ def generate_launch_description() -> LaunchDescription:
     """Declare the launch arguments."""
     limit = "The largest standard deviation of the position at which the robot may drive, in meters."
     response = "What the robot does while its margin to the walls is small."
-    speed = "The speed limit at a small margin, in m/s."
+    speed = "The speed limit at a small margin, and near a peer that is not located, in m/s."
     switch = ["true", "false", "True", "False"]
     return LaunchDescription(
         [

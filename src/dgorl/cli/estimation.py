@@ -12,12 +12,12 @@ from tyro.conf import OmitArgPrefixes, arg
 from dgorl.cli.parsing import LOOPBACK, File, Folder, Seconds, Seed, TopicMap, Window
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.floor import NAV2_RADIUS_M
 from dgorl.logs.account import ReadReport
 from dgorl.logs.log import Log, select
 from dgorl.logs.truth import with_truth_from
 from dgorl.occupancy.files import read_map
 from dgorl.occupancy.grid import OccupancyMap
+from dgorl.occupancy.margin import NAV2_RADIUS_M
 from dgorl.sensing.kinds import BY_NAME
 
 if TYPE_CHECKING:

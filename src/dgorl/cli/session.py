@@ -34,7 +34,7 @@ from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.evaluation import output
 from dgorl.evaluation.clear_links import ClearLinks
-from dgorl.evaluation.floor import NAV2_RADIUS_M, FloorAssessment
+from dgorl.evaluation.floor import FloorAssessment
 from dgorl.evaluation.links import count_recorded
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.outages import describe_misplaced_map
@@ -66,6 +66,7 @@ from dgorl.logs.simulated_ranges import SIMULATED_RANGES
 from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.measurements import Fix
 from dgorl.occupancy.grid import OccupancyMap
+from dgorl.occupancy.margin import NAV2_RADIUS_M
 from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
 from dgorl.plotting.page.html import write_report

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from dgorl.io.text import counted
-from dgorl.occupancy.margin import HARMLESS_SPEED
+from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.se2 import Array
 from dgorl.simulation.floors.driver import Contact
 from dgorl.simulation.floors.team import SteeredTeam

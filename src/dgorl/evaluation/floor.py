@@ -19,11 +19,9 @@ from dgorl.io.text import counted
 from dgorl.measurements import WORLD, Fix, Measurement
 from dgorl.occupancy.clearance import Clearance
 from dgorl.occupancy.grid import OccupancyMap
-from dgorl.occupancy.margin import LEAST_MARGIN
+from dgorl.occupancy.margin import LEAST_MARGIN, NAV2_RADIUS_M
 from dgorl.se2 import Array
 
-NAV2_RADIUS_M = 0.22
-"""Nav2's default radius of a robot."""
 TILE_M = 1.0
 QUANTILE = 0.95
 """Each square tile of the floor gets this quantile of the errors in it."""

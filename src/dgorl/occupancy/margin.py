@@ -1,13 +1,14 @@
-"""The margin: the gap between a robot and the nearest wall, divided by the σ of its position toward that wall.
+"""The margin: the gap between a robot and a wall, divided by the σ of its position toward it. The least one counts.
 
 A node computes it too, so this module needs no SciPy, and keeps only one bit for each cell.
 """
 
 from __future__ import annotations
 
-from math import ceil, cos, floor, hypot, inf, sin, sqrt
+from math import ceil, cos, floor, inf, sin, tau
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import se2
 from dgorl.occupancy.grid import FREE, OccupancyMap
@@ -15,14 +16,19 @@ from dgorl.se2 import Array
 
 LEAST_MARGIN = 2.5
 """Simulated robots had a smaller margin before nearly every contact with a wall."""
-HARMLESS_SPEED = 0.15
-"""The default speed at a small margin, in m/s. Nav2 aborts a goal if a robot makes less than 0.05 m/s."""
+NAV2_RADIUS_M = 0.22
+"""The radius of a robot according to Nav2's default parameters."""
 AHEAD_M = (0.0, 0.3)
 """A driving robot is judged at these distances ahead, so that it has braked when it reaches a narrow spot."""
 HOLD_S = 1.0
 """A margin counts as small for this much longer, so that the speed does not flicker."""
 SEARCHED_M = (1.0, 4.0)
 """Walls are searched for within these distances of the robot's outline, in turn."""
+LEAST_VARIANCE = 1e-12
+"""This many m² keep an exact position from dividing by zero."""
+_ANGLES = np.linspace(0.0, tau, 64, endpoint=False)
+_CIRCLE = np.column_stack([np.cos(_ANGLES), np.sin(_ANGLES)])
+_AXES = np.array([[1.0, 0.0], [0.0, 1.0], [-1.0, 0.0], [0.0, -1.0]])
 
 
 class Margins:
@@ -43,24 +49,50 @@ class Margins:
         rows, columns = self._site_map.shape
         if not (0 <= row < rows and 0 <= column < columns):
             return 0.0
+        if not np.isfinite(covariance).all():
+            return 0.0
+        rotation = se2.rotation(self._site_map.origin[2])
+        variances, axes = np.linalg.eigh(rotation.T @ covariance @ rotation)
+        sigmas = np.sqrt(variances.clip(LEAST_VARIANCE))
+        margin = inf
         for searched_m in SEARCHED_M:
-            to_wall = self._find_wall(row, column, ceil((self._radius + searched_m) / self._site_map.resolution))
-            distance = hypot(*to_wall)
-            if distance <= self._radius:
-                return 0.0
-            if distance <= self._radius + searched_m:
-                direction = se2.rotation(self._site_map.origin[2]) @ to_wall / distance
-                variance = float(direction @ covariance @ direction)
-                return (distance - self._radius) / sqrt(variance) if variance > 0 else inf
-        return inf
+            cells = self._find_walls(row, column, ceil((self._radius + searched_m) / self._site_map.resolution))
+            margin = self._find_least(cells, searched_m, axes, sigmas)
+            if margin * sigmas[-1] <= searched_m:  # No farther wall can have a smaller one.
+                break
+        return margin
 
     def measure_ahead(self, pose: Array, covariance: Array) -> float:
         """Return the least margin of a robot at a world pose (3,) and just ahead of it. ``covariance`` is (3, 3)."""
         forward = np.array([cos(pose[2]), sin(pose[2])])
         return min(self.measure(pose[:2] + ahead * forward, covariance[:2, :2]) for ahead in AHEAD_M)
 
-    def _find_wall(self, row: float, column: float, reach: int) -> Array:
-        """Return the vector (2,) in meters to the nearest wall within ``reach`` cells, or else an infinite one."""
+    def _find_least(self, cells: Array, searched_m: float, axes: Array, sigmas: Array) -> float:
+        """Return the least margin to the cells, with centers (N, 2), that are within a distance of the outline."""
+        half = self._site_map.resolution / 2
+        nearest_points = cells - cells.clip(-half, half)
+        gaps = np.hypot(*nearest_points.T) - self._radius
+        if gaps.min(initial=inf) > searched_m:
+            return inf
+        if gaps.min() <= 0:
+            return 0.0
+        # The circle is even in units of σ, so it has the most directions where the position is certain.
+        normals = np.vstack([_AXES, (_CIRCLE / sigmas) @ axes.T])
+        normals /= np.hypot(*normals.T)[:, None]
+        normal_sigmas = np.hypot(*(normals @ axes * sigmas).T)
+
+        def measure_cells(chosen: NDArray[np.bool_]) -> float:
+            """A cell is as many σ away as the best line that separates it from the robot."""
+            direct = nearest_points[chosen] / (gaps[chosen] + self._radius)[:, None]
+            direct_margins = gaps[chosen] / np.hypot(*(direct @ axes * sigmas).T)
+            normal_gaps = cells[chosen] @ normals.T - half * np.abs(normals).sum(axis=1) - self._radius
+            return float(np.maximum((normal_gaps / normal_sigmas).max(axis=1), direct_margins).min())
+
+        nearest = measure_cells(gaps == gaps.min())
+        return measure_cells(gaps <= max(min(nearest * sigmas[-1], searched_m), gaps.min()))
+
+    def _find_walls(self, row: float, column: float, reach: int) -> Array:
+        """Return the centers (N, 2) of the walls' outer cells within ``reach`` cells, in meters from a position."""
         height, width = self._site_map.shape
         # One row and one column beyond the map stand for its outside.
         rows = np.arange(max(floor(row) - reach, -1), min(floor(row) + reach, height) + 1)
@@ -70,13 +102,15 @@ class Margins:
         packed = self._is_free[np.ix_(inner_rows, inner_columns // 8)]
         is_free = (packed & (128 >> inner_columns % 8).astype(np.uint8)) > 0
         is_free &= (rows == inner_rows)[:, None] & (columns == inner_columns)
-        if is_free.all():
-            return np.array([inf, inf])
-        dx = np.clip(column, columns, columns + 1) - column
-        dy = np.clip(row, rows, rows + 1) - row
-        squares = np.where(is_free, inf, dy[:, None] ** 2 + dx**2)
-        i, j = divmod(int(squares.argmin()), len(columns))
-        return np.asarray(self._site_map.resolution * np.array([dx[j], dy[i]]))
+        is_outer = np.zeros_like(is_free)
+        is_outer[floor(row) - rows[0], floor(column) - columns[0]] = True  # The robot may be inside a wall.
+        is_outer[1:] |= is_free[:-1]
+        is_outer[:-1] |= is_free[1:]
+        is_outer[:, 1:] |= is_free[:, :-1]
+        is_outer[:, :-1] |= is_free[:, 1:]
+        i, j = np.nonzero(is_outer & ~is_free)
+        offsets = np.column_stack([columns[j] + 0.5 - column, rows[i] + 0.5 - row])
+        return np.asarray(self._site_map.resolution * offsets)
 
 
 class MarginWatch:

@@ -58,7 +58,7 @@ class Console:
         node.create_subscription(TFMessage, f"/{name}/tf", self._take_transforms, 100)
         node.create_subscription(DiagnosticArray, f"/{name}/dgorl/{name}/status", self._take_status, 10)
         node.create_subscription(PoseWithCovarianceStamped, f"/{name}/amcl_pose", self._take_pose, 10)
-        node.create_subscription(SpeedLimit, f"/{name}/speed_limit", self._take_speed_limit, 10)
+        node.create_subscription(SpeedLimit, f"/{name}/dgorl/{name}/speed_limit", self._take_speed_limit, 10)
         # rclpy can lose the answer to a goal that another thread than its executor's has sent.
         node.create_timer(DISPATCH_S, self._dispatch)
 

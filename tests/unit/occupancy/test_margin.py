@@ -1,4 +1,4 @@
-"""The margin is the gap to the nearest wall, divided by the σ toward that wall."""
+"""The margin is the least gap to a wall, in units of the σ toward that wall."""
 
 from math import inf
 
@@ -53,3 +53,26 @@ def test_a_margin_is_small_before_the_robot_reaches_a_wall_and_for_a_while_after
     assert not watch.is_small
     watch.update(5.0, None, None)
     assert watch.is_small
+
+
+@pytest.mark.parametrize(("to_end", "margin"), [(1.1, 1.5), (3.2, 5.0), (9.0, 8.0)])
+@pytest.mark.parametrize("yaw", [0.0, 0.6])
+def test_the_end_of_a_corridor_counts_although_its_sides_are_nearer(to_end: float, margin: float, yaw: float) -> None:
+    corridor = map_of((0, 0, 20, 1.4), (0, 2.6, 20, 10), (15, 0, 20, 10), origin=(0.0, 0.0, yaw))
+    turn = se2.rotation(yaw)
+    covariance = turn @ np.diag([0.6**2, 0.05**2]) @ turn.T
+    assert Margins(corridor, 0.2).measure(turn @ [15 - to_end, 2.0], covariance) == pytest.approx(margin)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_the_margin_is_the_least_mahalanobis_distance_to_a_contact(seed: int) -> None:
+    random = np.random.default_rng(seed)
+    root = se2.rotation(random.uniform(0.0, np.pi)) * random.uniform(0.1, 0.6, 2)
+    position = np.array([10.0, 5.0]) + random.uniform(-0.3, 0.3, 2)
+    boxes = (11, 5.5, 11.2, 5.7), (8.5, 4, 9, 4.2), (10, 6.5, 10.1, 7)
+    angles = np.linspace(0.0, 2 * np.pi, 360)
+    outline = 0.2 * np.column_stack([np.cos(angles), np.sin(angles)])
+    edges = [np.meshgrid(np.linspace(x0, x1, 26), np.linspace(y0, y1, 26)) for x0, y0, x1, y1 in boxes]
+    contacts = np.concatenate([np.stack(each, axis=-1).reshape(-1, 1, 2) + outline for each in edges])
+    expected = np.linalg.norm((contacts - position) @ np.linalg.inv(root).T, axis=-1).min()
+    assert Margins(map_of(*boxes), 0.2).measure(position, root @ root.T) == pytest.approx(expected, rel=0.01)

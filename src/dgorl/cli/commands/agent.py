@@ -20,6 +20,7 @@ from tyro.conf import arg
 
 from dgorl.cli.main import FAILURE, USAGE
 from dgorl.cli.parsing import Endpoint, File, Seconds, parse
+from dgorl.cli.permit_options import PermitOptions, read_permit_settings
 from dgorl.cli.signals import INTERRUPTED, Terminated
 from dgorl.errors import DgorlError
 from dgorl.live.agent.json_logs import log_to_stderr
@@ -32,7 +33,7 @@ log = logging.getLogger("dgorl.agent")
 
 
 @dataclass(frozen=True)
-class RobotOptions:
+class RobotOptions(PermitOptions):
     """The options of all commands that run on a robot."""
 
     robot: Annotated[str, arg(metavar="NAME")]
@@ -166,6 +167,7 @@ def _setup(options: Options) -> Setup:
         if not isfinite(getattr(options, name)):
             raise ConfigurationError(f"command line: --{name.replace('_', '-')} must be a number")
     team = team_of(options.team, options.robot)
+    permit = read_permit_settings(options, team.configuration, options.team)
     stdin, pace = LinesIn(sys.stdin.fileno()), None
     if options.origin is not None:
         if options.at is None:  # A fleet that is killed cannot stop its agents.
@@ -186,4 +188,5 @@ def _setup(options: Options) -> Setup:
         until=options.until,
         settle=options.settle,
         predict_rate=options.predict_rate,
+        permit=permit,
     )

@@ -18,7 +18,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
-from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal, Optional
 
@@ -26,21 +25,19 @@ from tyro.conf import arg
 
 from dgorl.cli.commands.agent import RobotOptions, parse_robot_options, run_robot, team_of
 from dgorl.cli.parsing import Endpoint, Folder
-from dgorl.configuration import Configuration, site_map_of
+from dgorl.cli.permit_options import read_permit_settings
+from dgorl.configuration import supplied_settings
 from dgorl.errors import ConfigurationError
 from dgorl.live.agent.json_logs import log_to_stderr
-from dgorl.occupancy.margin import HARMLESS_SPEED
 
 if TYPE_CHECKING:
     from dgorl.live.ros2.middleware import Node
-    from dgorl.live.ros2.settings import BridgeSettings, Frames, MarginSettings
+    from dgorl.live.ros2.settings import BridgeSettings, Frames
     from dgorl.live.ros2.sim_clock import SimClock
     from dgorl.logs.bags.mapping import BagMap
 
 STOP_POLL_PERIOD_S = 0.05
 CLOCK_WARNING_PERIOD_S = 5.0
-LARGEST_PEER_RADIUS_M = 2.0
-LARGEST_ROBOT_RADIUS_M = 5.0
 TOLERANCES_S = (0.05, 5.0)
 """The limits of --transform-tolerance. TF keeps 10 s, counted back from the newest date."""
 FRAME_NAME = re.compile(r"[^/\s{}][^\s{}]*")
@@ -78,15 +75,11 @@ class Options(RobotOptions):
     team_frame: Frame = None
     """The name of the team frame (default: team, or map with --localizer)."""
     localizer: bool = False
-    """Take AMCL's place for Nav2: read initialpose, and publish amcl_pose and a transform to odom that never stops."""
+    """Take AMCL's place for Nav2: read initialpose, and publish amcl_pose, a transform to odom that never stops, the
+    drive permit and the speed limit."""
     transform_tolerance: Annotated[Optional[float], arg(metavar="SECONDS", help_behavior_hint="")] = None  # noqa: UP045
     """How far ahead the transform to odom is dated, from 0.05 to 5 (default: 1 with --localizer, and two updates with
     --team-tf)."""
-    max_sigma: Annotated[Optional[float], arg(metavar="METERS", help_behavior_hint="")] = None  # noqa: UP045
-    """With --localizer, the largest standard deviation of the position at which the robot may drive. Nav2's collision
-    monitor must have the topic drive_permit as a source (default: that topic is not published)."""
-    peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
-    """The radius of a peer as an obstacle."""
     use_sim_time: bool = False
     """Take the time from /clock."""
     local: Endpoint = None
@@ -97,13 +90,8 @@ class Options(RobotOptions):
     """
     ros_python: Annotated[Optional[str], arg(metavar="FILE", help_behavior_hint="")] = None  # noqa: UP045
     """The Python interpreter for the relay (default: /usr/bin/python3)."""
-    robot_radius: Annotated[Optional[float], arg(metavar="METERS", help_behavior_hint="")] = None  # noqa: UP045
-    """With --localizer and a site map, the radius of this robot. The node then publishes its margin to the walls
-    (default: no margin)."""
-    small_margin: Literal["slow", "stop", "ignore"] = "slow"
-    """Whether a small margin limits Nav2's speed on the topic speed_limit, revokes the drive permit, or neither."""
-    harmless_speed: Annotated[float, arg(metavar="M/S")] = HARMLESS_SPEED
-    """The speed limit at a small margin."""
+    speed_limit_topic: Annotated[str, arg(metavar="TOPIC")] = "speed_limit"
+    """With --localizer, the topic for the speed limit. That never exceeds the last one of others on speed_limit."""
 
 
 _NOT_GIVEN = Path()
@@ -184,9 +172,9 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     team_tf = options.team_tf or options.localizer
     flag = "--localizer" if options.localizer else "--team-tf"
     _check_tolerance(options)
-    _check_max_sigma(options)
-    if not 0 <= (radius := options.peer_radius) <= LARGEST_PEER_RADIUS_M:
-        raise ConfigurationError(f"--peer-radius must be from 0 to {LARGEST_PEER_RADIUS_M:g} meters, got {radius:g}")
+    _check_permit_options(options)
+    if not ABSOLUTE_NAME.fullmatch(resolve(options.speed_limit_topic, options.namespace)):
+        raise ConfigurationError(f"--speed-limit-topic must be a topic name, got {options.speed_limit_topic!r}")
     frames = _choose_frames(options)
 
     def read_map() -> BagMap:
@@ -210,6 +198,8 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     if team_tf and (source := bag_map.robots[options.robot].odometry) is not None and source.v is not None:
         problem = f"{flag} needs the odometry's poses, but `v` reads only its twist. Remove `v` and `omega`"
         raise bag_map.error(f"robots.{options.robot}.odometry", f"{problem}, or leave out {flag}")
+    # A false alarm costs a robot with a permit only a stop.
+    wants_lifts = supplied_settings(team.configuration).get("detect_lifts", options.localizer)
     has_source = any(each.fix or each.initial_pose for each in bag_map.robots.values())
     return BridgeSettings(
         robot=options.robot,
@@ -225,43 +215,17 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         team_tf=team_tf,
         period=team.configuration.period,
         is_reference=reference_of(team) == options.robot,
-        peer_radius=radius,
         motion=motion_settings(team.configuration, options.robot),
         anchors=anchors,
         docks=tuple(docks),
         expects_fixes=bool(docks or team.configuration.origin) or has_source,
         is_localizer=options.localizer,
         tolerance=options.transform_tolerance,
-        max_sigma=options.max_sigma,
-        detects_lifts=team.configuration.detect_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
+        permit=read_permit_settings(options, team.configuration, options.team),
+        detects_lifts=wants_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
         has_odometry_heights=team.configuration.heights_from_odometry and not has_height_topic(bag_map, options.robot),
-        margin=_margin_settings(options, team.configuration),
+        speed_limit_topic=options.speed_limit_topic,
     )
-
-
-def _margin_settings(options: Options, configuration: Configuration) -> MarginSettings | None:
-    from dgorl.live.ros2.settings import MarginSettings
-
-    radius = options.robot_radius
-    if radius is None:
-        if (options.small_margin, options.harmless_speed) != (Options.small_margin, Options.harmless_speed):
-            raise ConfigurationError("--small-margin and --harmless-speed need --robot-radius. Add that option.")
-        return None
-    if not 0 < radius <= LARGEST_ROBOT_RADIUS_M:
-        expected = f"more than 0 and at most {LARGEST_ROBOT_RADIUS_M:g} meters"
-        raise ConfigurationError(f"--robot-radius must be {expected}, got {radius:g}")
-    if not 0 < options.harmless_speed < inf:
-        remedy = "For a stop, use `--small-margin stop`."
-        raise ConfigurationError(f"--harmless-speed must be positive, got {options.harmless_speed:g}. {remedy}")
-    if not options.localizer:
-        raise ConfigurationError("--robot-radius must come with --localizer. Add that option.")
-    if options.small_margin == "stop" and options.max_sigma is None:
-        raise ConfigurationError("`--small-margin stop` revokes the drive permit, which needs --max-sigma. Add it.")
-    if (site_map := site_map_of(configuration)) is None:
-        raise ConfigurationError(
-            f"{options.team}: --robot-radius needs the walls of a map. Add `site_map` to this file."
-        )
-    return MarginSettings(site_map, radius, options.small_margin, options.harmless_speed)
 
 
 def _check_tolerance(options: Options) -> None:
@@ -274,13 +238,11 @@ def _check_tolerance(options: Options) -> None:
         raise ConfigurationError("--transform-tolerance must come with --localizer or --team-tf. Add one of them.")
 
 
-def _check_max_sigma(options: Options) -> None:
-    if options.max_sigma is None:
-        return
-    if not 0 < options.max_sigma < inf:
-        raise ConfigurationError(f"--max-sigma must be a positive number of meters, got {options.max_sigma:g}")
-    if not options.localizer:
-        raise ConfigurationError("--max-sigma must come with --localizer. Add that option.")
+def _check_permit_options(options: Options) -> None:
+    """Refuse the options that would protect nothing, because only a localizer publishes the permit."""
+    for name in ("max_sigma", "robot_radius", "small_margin", "harmless_speed", "speed_limit_topic"):
+        if not options.localizer and getattr(options, name) != getattr(Options, name):
+            raise ConfigurationError(f"--{name.replace('_', '-')} must come with --localizer. Add that option.")
 
 
 def _choose_frames(options: Options) -> Frames:
@@ -322,6 +284,7 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
         door=connect,
         pace=clock,
         predict_rate=options.predict_rate,
+        permit=settings.permit,
     )
     run(setup)
 

@@ -12,7 +12,7 @@ from contextlib import nullcontext
 from dataclasses import replace
 from math import ceil, floor, inf
 
-from msgspec import UNSET
+from msgspec import UNSET, structs
 
 from dgorl.errors import MeasurementError
 from dgorl.estimate import LinkState, TeamFrameStatus, WorldStatus
@@ -26,6 +26,7 @@ from dgorl.live.agent.overload import Backlog, OverloadCheck
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, FirstPose, InvalidValue, read_line
+from dgorl.live.agent.silent_peers import find_silent_peers
 from dgorl.live.agent.upgrades import UpgradeCheck
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
@@ -44,6 +45,9 @@ from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
+from dgorl.permit.issuer import PermitIssuer
+from dgorl.permit.settings import PermitSettings
+from dgorl.permit.terms import Permit
 from dgorl.protocol.bundles.bundle import Moved, Sealed, segment_epoch
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
@@ -126,6 +130,7 @@ class Agent:
         self._update_index = self._published_index = floor(now / team.configuration.period)
         self._link_states: dict[str, LinkState] | None = None
         """The states of the ranging links for the next telemetry message. They are computed in idle time."""
+        self.set_permit_settings(PermitSettings())
         self._begin_epoch(now, None)
 
     def _begin_epoch(self, now: float, before: Gossip | None) -> None:
@@ -203,6 +208,10 @@ class Agent:
         if what not in self._unknown_keys and len(self._unknown_keys) < MOST_UNKNOWN_KEYS:
             self._unknown_keys.add(what)
             self.warnings.append((what, {}))
+
+    def set_permit_settings(self, settings: PermitSettings) -> None:
+        """Choose the robot's size and limits for the permit in its lines. The team's settings stay the agent's."""
+        self._issuer = PermitIssuer(self.robot, replace(settings, configuration=self.team.configuration))
 
     def note_clock_step(self, before: float, step: float) -> None:
         """Record that the clock jumped by ``step`` seconds, from about the time ``before``.
@@ -567,7 +576,25 @@ class Agent:
             world_position=None if self.latest is None else world_position_of(self.latest.estimate),
             world_verdict=self._find_verdict(),
         )
-        return with_lateness(report, self._exchanged_at)
+        return with_lateness(self._complete(report), self._exchanged_at)
+
+    def _complete(self, report: Report) -> Report:
+        """Add the permit and the robots that have never been heard of to a robot's estimate and its predictions."""
+        if self.team.frame_of(self.robot) == WORLD:
+            return report
+        silent = find_silent_peers(self.team.roster, self.robot, report.peers)
+        permit = self._issue_permit(report)
+        if self.latest is not None:
+            self._estimator.latest = replace(self.latest, permit=permit, silent_peers=silent)
+        return structs.replace(report, peers=report.peers | silent, permit=permit)
+
+    def _issue_permit(self, report: Report) -> Permit:
+        self._issuer.take(report, report.updated)
+        now = max(report.updated, self._exchanged_at)
+        if report.world_verdict is None or report.world_verdict.pose is None:
+            return self._issuer.issue(now, None, None)
+        own = report.world_verdict.pose.to_team_pose()
+        return self._issuer.issue(now, own.pose, own.covariance)
 
     def _find_verdict(self) -> Verdict | None:
         """Return the estimator's verdict, unless a kidnapping has been reported that no odometry has shown it yet."""
@@ -635,6 +662,9 @@ class Agent:
         self._odometry_end = max(self._odometry_end, row.end)
 
     def _send_telemetry(self, report: Report, now: float) -> None:
+        if self.latest is not None and self.latest.silent_peers:  # A large team has too many for one message.
+            heard = {name: peer for name, peer in report.peers.items() if name not in self.latest.silent_peers}
+            report = structs.replace(report, peers=heard)
         bulletin = self._telemetry.due(report, report.losses, now)
         if bulletin is None:
             return

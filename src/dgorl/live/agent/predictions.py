@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from math import sqrt
 
 from msgspec import UNSET
@@ -14,8 +14,17 @@ from msgspec.structs import replace
 
 from dgorl.estimate import Estimate, TeamFrameStatus
 from dgorl.estimator.output.prediction import Predictor
-from dgorl.live.telemetry.report import OwnPose, Prediction, maneuvers_of, peers_of, team_pose_of, team_pose_of_tag
+from dgorl.live.telemetry.report import (
+    OwnPose,
+    Peer,
+    Prediction,
+    maneuvers_of,
+    peers_of,
+    team_pose_of,
+    team_pose_of_tag,
+)
 from dgorl.measurements import WORLD
+from dgorl.permit.terms import Permit
 
 HIGHEST_RATE_HZ = 200.0
 """The highest rate that may be requested. Each prediction costs CPU time for every peer."""
@@ -37,6 +46,9 @@ class LatestEstimate:
     """The robot's height and its variance, in m and m²."""
     epoch: int | None = None
     """The epoch of the robot's odometry on which the estimate rests."""
+    permit: Permit | None = None
+    silent_peers: Mapping[str, Peer] = field(default_factory=dict)
+    """The robots of the team file that the estimate lacks."""
 
     @property
     def estimate(self) -> Estimate:
@@ -47,11 +59,24 @@ class LatestEstimate:
         """Return the estimate propagated to ``now`` seconds on the robot's clock."""
         now = max(now, self.stamp)
         predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
-        peers, maneuvers = peers_of(predicted), maneuvers_of(predicted)
+        peers = peers_of(predicted)
+        peers |= {name: peer for name, peer in self.silent_peers.items() if name not in peers}
+        maneuvers = maneuvers_of(predicted)
+        permit = None if self.permit is None else self.permit.as_of(now)
         own, status = self._own_pose_in(predicted)
         robot, frame = self.tag or predicted.robot, WORLD if predicted.robot == WORLD else UNSET
         return Prediction(
-            robot, now, peers, self.stamp, maneuvers, own, status, predicted.twist, frame, predicted.stalled
+            robot,
+            now,
+            peers,
+            self.stamp,
+            maneuvers,
+            own,
+            status,
+            predicted.twist,
+            frame,
+            predicted.stalled,
+            permit=permit,
         )
 
     def own_pose(self) -> tuple[OwnPose | None, TeamFrameStatus | None]:

@@ -7,7 +7,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -30,6 +30,7 @@ from dgorl.live.telemetry.report import Report, with_lateness, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
+from dgorl.permit.settings import PermitSettings
 from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.journal.companions import MARK, find_companion
 from dgorl.protocol.journal.file import make_folder, set_aside
@@ -93,6 +94,7 @@ class Setup:
     """The number of predictions to publish per second of real time. With 0, there are none."""
     journal_limit: int = LIMIT
     """The size in bytes above which the journal's oldest entries are deleted."""
+    permit: PermitSettings = field(default_factory=PermitSettings)
 
 
 def run(setup: Setup) -> None:
@@ -189,6 +191,7 @@ class _Process:
         )
         if self.setup.pace is not None:  # The results of a fleet or a simulation must not depend on the machine's load.
             agent.may_thin = False
+        agent.set_permit_settings(self.setup.permit)
         agent.note_clock_step(*self._clock_step)
         agent.retire(self._retired_epochs)
         self._log_start(journal)

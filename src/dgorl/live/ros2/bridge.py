@@ -45,7 +45,7 @@ class Bridge:
         self, settings: BridgeSettings, node: Node, send_line: Callable[[bytes], None], *, subscribe_early: bool
     ) -> None:
         self._settings, self._node = settings, node
-        if settings.max_sigma is not None:
+        if settings.is_localizer:
             _warn_of_ignored_permit()
         self._inputs = Inputs(settings, node, send_line, subscribe_early=subscribe_early)
         try:
@@ -151,6 +151,6 @@ def _warn_of_ignored_permit() -> None:
     distribution = os.environ.get("ROS_DISTRO", "").lower()
     if distribution in DISTRIBUTIONS_WITHOUT_PERMIT:
         log.warning(
-            f"--max-sigma stops no robot with the Nav2 of {distribution.capitalize()}, which ignores a revoked drive "
-            "permit; use Jazzy or later"
+            f"the drive permit stops no robot with the Nav2 of {distribution.capitalize()}, which ignores a revoked "
+            "one; use Jazzy or later"
         )

@@ -36,13 +36,10 @@ class MessageTypes:
         Otherwise a type that contains ``sensor_msgs/Range`` has two layouts, because ROS 2 Iron added the field
         ``variance``. Raises LogError for an invalid .msg file.
         """
-        from rosbags.typesys import Stores, get_types_from_msg, get_typestore
+        from rosbags.typesys import Stores, get_typestore
 
         if installed:
-            store = get_typestore(Stores.EMPTY)
-            for name, text in installed.items():
-                store.register(get_types_from_msg(text, name))
-            return [store]
+            return [store_of(installed)]
         with self._lock:
             self._latest = self._latest or get_typestore(Stores.LATEST)
             stores = [self._humble, self._latest]
@@ -50,6 +47,16 @@ class MessageTypes:
                 for store in stores:
                     define(store, self._msgs, {message_type})
             return [store for store in stores if message_type in store.fielddefs]
+
+
+def store_of(definitions: Mapping[str, str]) -> Typestore:
+    """Return the layouts of exactly these types, given the text of each one's .msg file."""
+    from rosbags.typesys import Stores, get_types_from_msg, get_typestore
+
+    store = get_typestore(Stores.EMPTY)
+    for name, text in definitions.items():
+        store.register(get_types_from_msg(text, name))
+    return store
 
 
 def decode(store: Typestore, message_type: str, raw: bytes) -> Any:

@@ -1,4 +1,4 @@
-"""Tells Nav2's collision monitor whether a robot may drive, by the estimator's verdict and by what only the node knows.
+"""Publishes a robot's drive permit for Nav2's collision monitor, with its margin to the walls and their status.
 
 The commands of Nav2's controller and of its recoveries all pass that monitor. It replaces them by zero while one of its
 sources has no message, or only an old one. The permit is such a source, so a dead node stops the robot too.
@@ -6,167 +6,88 @@ sources has no message, or only an old one. The permit is such a source, so a de
 
 from __future__ import annotations
 
-from math import hypot, inf, sqrt
+from collections.abc import Iterator
+from math import inf, sqrt
 
 import numpy as np
 
-from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
-from dgorl.estimator.output.world_verdict import has_heading, verdict_without_pose
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import Report, Verdict, encode_verdict
-from dgorl.runtime.backports import StrEnum
+from dgorl.live.ros2.speed_limit import SpeedLimiter
+from dgorl.occupancy.margin import LEAST_MARGIN
+from dgorl.permit.issuer import PermitIssuer
 from dgorl.se2 import Array
 
-OLDEST_ESTIMATE_S = 5.0
-"""The next estimate may be overdue by this long. Odometry bridges that time, but it cannot show a fault."""
-SETTLING_S = 2.0
-"""For this long after ``moved``, an estimate may still continue the robot's old trajectory."""
-LARGEST_CORRECTION_M = 0.5
-LARGEST_CORRECTION_RAD = 0.25
-"""After a larger correction of its pose, a robot stands until TF applies it."""
+MARGIN = "std_msgs/msg/Float32"
 _DISTANT_POINT = np.array([[obstacles.RING_RADIUS_M, 0.0]])
 """The content of a permit. It lies outside every zone of the monitor."""
+_RESPONSES = {"slow": "so it drives slowly", "stop": "so it must stop", "ignore": "so it may touch a wall"}
 
 
-class StopReason(StrEnum):
-    """Why a robot must not drive."""
+class PermitPublisher:
+    """Publishes what its ``issuer`` decides, on topics that start with ``prefix``. Calls must not overlap."""
 
-    NONE = "none"
-    CARRIED = "carried"
-    MOVED = "moved"
-    LATE = "late"
-    NO_POSE = "no_pose"
-    FIX_DISPUTED = "fix_disputed"
-    UNCERTAIN = "uncertain"
-    UNCONFIRMED = "unconfirmed"
-    POSE_DISPUTED = "pose_disputed"
-    MAP_DISPUTED = "map_disputed"
-    TRANSFORM_PENDING = "transform_pending"
-    SMALL_MARGIN = "small_margin"
-
-
-_REASONS = {
-    WorldStatus.USABLE: StopReason.NONE,
-    WorldStatus.NO_POSE: StopReason.NO_POSE,
-    WorldStatus.NO_HEADING: StopReason.UNCERTAIN,
-    WorldStatus.UNCONFIRMED: StopReason.UNCONFIRMED,
-    WorldStatus.INCONSISTENT: StopReason.NO_POSE,
-    WorldStatus.FIX_DISPUTED: StopReason.FIX_DISPUTED,
-    WorldStatus.POSE_DISPUTED: StopReason.POSE_DISPUTED,
-    WorldStatus.MAP_DISPUTED: StopReason.MAP_DISPUTED,
-    WorldStatus.CARRIED: StopReason.CARRIED,
-    WorldStatus.MOVED: StopReason.MOVED,
-}
-_OWN_EXPLANATIONS = {
-    StopReason.LATE: "the agent has no recent estimate; check the agent's log and the CPU load",
-    StopReason.FIX_DISPUTED: "the team contradicts its localizer; set its pose",
-    StopReason.UNCERTAIN: "its pose is too uncertain; set its pose, and check its odometry and its ranges",
-    StopReason.TRANSFORM_PENDING: "its corrected transform does not apply yet; wait a second",
-    StopReason.SMALL_MARGIN: "its pose is too uncertain for the gap to the nearest wall; drive it on by hand",
-}
-"""The explanations of the stops that only the node can know of."""
-
-
-class DrivePermit:
-    """Permits driving while the verdict allows it, and the σ of the position is at most ``max_sigma`` meters.
-
-    Any thread may call :meth:`note_kidnapping`. Calls of the other methods must not overlap.
-    """
-
-    def __init__(self, settings: BridgeSettings, node: Node, topic: str, max_sigma: float) -> None:
+    def __init__(self, settings: BridgeSettings, node: Node, prefix: str) -> None:
+        self.issuer = PermitIssuer(settings.robot, settings.permit)
         self._settings = settings
         self._node = node
-        self._topic = topic
-        self._max_sigma = max_sigma
-        self._verdict = self._without_pose(WorldStatus.NO_POSE)
-        self._stop: Verdict | StopReason = self._verdict
-        self._steers_by_wrong_fixes = False
-        self._updated_at: float | None = None
-        self._located_at = -inf
-        self._moved_at = -inf
-        self._pending = -inf, -inf
-        """The times in seconds between which TF still gives a pose that has been corrected."""
-        self._is_carried = False
-        self._sigma = inf
-        self._heading_sigma = inf
-        node.advertise(topic, obstacles.CLOUD)
+        self._topic = prefix + "drive_permit"
+        self._margin_topic = prefix + "margin"
+        self._limiter = SpeedLimiter(settings, node)
+        self._permit = self.issuer.issue(settings.now(), None, None)
+        self._covariance: Array | None = None
+        node.advertise(self._topic, obstacles.CLOUD)
+        if self._permit.margin is not None:
+            node.advertise(self._margin_topic, MARGIN)
 
-    def take(self, report: Report, verdict: Verdict, *, has_other_localizer: bool) -> None:
-        """Note the newest estimate, and the verdict on its world pose."""
-        self._updated_at = report.updated
-        self._verdict = verdict
-        self._steers_by_wrong_fixes = has_other_localizer and Witness.FIXES in verdict.objections
-        if report.updated < self._located_at:  # The clock was set back.
-            self._moved_at = min(self._moved_at, report.updated)
-            self._located_at = -inf
-        # Without odometry, the estimate only predicts the old trajectory.
-        if verdict.pose is not None and report.team_frame_status is not TeamFrameStatus.OWN_ODOMETRY_LATE:
-            self._located_at = report.stamp
-
-    def note_correction(self, correction: Array, delay_s: float) -> None:
-        """Note a change (3,) of the robot's pose, which TF applies only after some seconds."""
-        if hypot(*correction[:2]) > LARGEST_CORRECTION_M or abs(correction[2]) > LARGEST_CORRECTION_RAD:
-            now = self._settings.now()
-            self._pending = now, now + delay_s
-
-    def note_kidnapping(self, *, is_carried: bool) -> None:
-        """Note that the robot was picked up, or else put down."""
-        self._moved_at = self._settings.now()
-        self._is_carried = is_carried
-
-    def publish(self, covariance: Array | None, now: float, *, lacks_margin: bool = False) -> None:
-        """Renew or revoke the permit at ``now`` seconds, given the covariance (3, 3) of the world pose, if any."""
-        if covariance is None:
-            self._sigma = self._heading_sigma = inf
-        else:
-            self._sigma = major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1])
-            self._heading_sigma = sqrt(abs(covariance[2, 2]))
-        self._stop = self._find_stop(covariance, now)
-        if lacks_margin and self._stop is StopReason.NONE:
-            self._stop = StopReason.SMALL_MARGIN
+    def publish(self, now: float, pose: Array | None, covariance: Array | None) -> None:
+        """Renew or revoke the permit at ``now`` seconds, given any world pose (3,) and its covariance (3, 3)."""
+        permit = self._permit = self.issuer.issue(now, pose, covariance)
+        self._covariance = covariance
+        if permit.margin is not None:
+            self._node.publish(self._margin_topic, {"data": permit.margin})
+        self._limiter.publish(permit.speed_limit, now)
         # The monitor keeps only the last message, so an expired one stops the robot sooner than silence would.
-        stamp = now if self._reason is StopReason.NONE else 0.0
-        header = messages.header(stamp, self._settings.frames.base_of(self._settings.robot))
+        header = messages.header(now if permit.may_drive else 0.0, self._settings.frames.base_of(self._settings.robot))
         self._node.publish(self._topic, obstacles.cloud(header, _DISTANT_POINT))
 
-    def describe(self) -> messages.Message:
-        """Return the entry of the status that explains the last permit."""
+    def describe(self) -> Iterator[messages.Message]:
+        """Yield the entries of the status that explain the last permit."""
+        yield self._describe_permit()
+        if self._permit.margin is not None:
+            yield self._describe_margin(self._permit.margin)
+
+    def _describe_permit(self) -> messages.Message:
         robot = self._settings.robot
-        stop = self._stop
-        may_drive = self._reason is StopReason.NONE
-        cause = f"{stop.reason}; {stop.resolve_by}" if isinstance(stop, Verdict) else _OWN_EXPLANATIONS.get(stop)
+        permit = self._permit
+        sigma = heading_sigma = inf
+        if (covariance := self._covariance) is not None:
+            sigma = major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1])
+            heading_sigma = sqrt(abs(covariance[2, 2]))
         return messages.status_entry(
             f"dgorl/{robot}/localizer/drive_permit",
             robot,
-            messages.OK if may_drive else messages.ERROR,
-            "the robot may drive" if may_drive else f"the robot must stop, because {cause}",
-            stop_reason=self._reason,
-            sigma=f"{self._sigma:.3f}",
-            heading_sigma=f"{self._heading_sigma:.3f}",
+            messages.OK if permit.may_drive else messages.ERROR,
+            "the robot may drive" if permit.may_drive else f"the robot must stop, because {permit.reason}",
+            stop_reason=permit.stop_reason,
+            sigma=f"{sigma:.3f}",
+            heading_sigma=f"{heading_sigma:.3f}",
+            close_peers=" ".join(permit.close_peers),
         )
 
-    @property
-    def _reason(self) -> StopReason:
-        return _REASONS[self._stop.status] if isinstance(self._stop, Verdict) else self._stop
-
-    def _without_pose(self, status: WorldStatus) -> Verdict:
-        return encode_verdict(verdict_without_pose(status, self._settings.robot, 0))
-
-    def _find_stop(self, covariance: Array | None, now: float) -> Verdict | StopReason:
-        """Return the verdict that stops the robot, or else what the node has to add to the last one."""
-        if self._is_carried:
-            return self._without_pose(WorldStatus.CARRIED)
-        if self._updated_at is not None and abs(now - self._updated_at) > self._settings.period + OLDEST_ESTIMATE_S:
-            return StopReason.LATE
-        if self._located_at < self._moved_at + SETTLING_S:
-            return self._without_pose(WorldStatus.MOVED)
-        if self._verdict.status is not WorldStatus.USABLE:
-            return self._verdict
-        if self._steers_by_wrong_fixes:
-            return StopReason.FIX_DISPUTED
-        if covariance is None or not (self._sigma <= self._max_sigma and has_heading(covariance)):
-            return StopReason.UNCERTAIN
-        return StopReason.TRANSFORM_PENDING if self._pending[0] <= now < self._pending[1] else StopReason.NONE
+    def _describe_margin(self, margin: float) -> messages.Message:
+        robot = self._settings.robot
+        is_small = self.issuer.has_small_margin
+        response = self._settings.permit.small_margin
+        if response == "slow" and not self._limiter.is_available:
+            response = "ignore"
+        small = f"the robot's margin to the walls is below {LEAST_MARGIN:g}, {_RESPONSES[response]}"
+        return messages.status_entry(
+            f"dgorl/{robot}/localizer/margin",
+            robot,
+            messages.WARN if is_small else messages.OK,
+            small if is_small else "the robot has enough margin to the walls",
+            margin=f"{margin:.2f}",
+        )

@@ -6,10 +6,11 @@ import threading
 from math import inf
 
 import numpy as np
+from msgspec.structs import replace
 
 from dgorl import se2
 from dgorl.live.ros2 import messages
-from dgorl.live.ros2.drive_permit import DrivePermit
+from dgorl.live.ros2.drive_permit import PermitPublisher
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import resolve
 from dgorl.live.ros2.map_pose import MapPose, find_world_pose, read_verdict
@@ -17,7 +18,6 @@ from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
 from dgorl.live.ros2.pose_keeper import PoseKeeper
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.ros2.speed_limit import SpeedLimiter
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import Report, describe_lateness
 from dgorl.logs.bags.mapping import AMCL_TOPIC
@@ -67,12 +67,7 @@ class MapOutputs:
         self._inputs = inputs
         self._transform = transform
         self._status_topic = prefix + "status"
-        self._permit: DrivePermit | None = None
-        if settings.max_sigma is not None:
-            self._permit = DrivePermit(settings, node, prefix + "drive_permit", settings.max_sigma)
-        self._limiter: SpeedLimiter | None = None
-        if settings.margin is not None:
-            self._limiter = SpeedLimiter(settings, settings.margin, node, prefix + "margin")
+        self._permit = PermitPublisher(settings, node, prefix)
         self.interval = min(LONGEST_INTERVAL_S, settings.transform_tolerance / RENEWALS)
         self._lock = threading.Lock()
         self._keeper = PoseKeeper(inputs, settings.motion)
@@ -106,8 +101,8 @@ class MapOutputs:
                 source = TransformSource.ESTIMATE if is_followed else TransformSource.HELD
             if not self._transform.claim():
                 source = TransformSource.OTHER
-            if self._permit is not None:
-                self._permit.take(report, verdict, has_other_localizer=source is TransformSource.OTHER)
+            judged = replace(report, world_verdict=verdict)
+            self._permit.issuer.take(judged, report.updated, steers_by_fixes=source is TransformSource.OTHER)
         self.publish_due()
         world = report.peers.get(WORLD)
         cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"
@@ -120,43 +115,36 @@ class MapOutputs:
     def _note_correction(self, before: MapPose | None) -> None:
         """Let the permit wait for a transform that has changed. The old ones are dated ahead, and still apply."""
         after = self._keeper.pose
-        if self._permit is None or before is None or after is None:
+        if before is None or after is None:
             return
         travel = self._inputs.own_travel(before.origin.stamp)
         before = before if travel is None else before.follow(travel, self._settings.motion)
         correction = se2.between(before.origin.T_team_ego, after.origin.T_team_ego)
-        self._permit.note_correction(correction, self._settings.transform_tolerance + self.interval)
+        delay_s = self._settings.transform_tolerance + self.interval
+        self._permit.issuer.note_correction(correction, self._settings.now(), delay_s)
 
     def note_kidnapping(self, *, is_carried: bool = False) -> None:
         """Make the pose unknown until a later estimate has one, because the robot was picked up or put down."""
         # With the relay, this thread also receives the answer for which the owner of the lock may be waiting.
         self._moved_at = self._settings.now()
-        if self._permit is not None:
-            self._permit.note_kidnapping(is_carried=is_carried)
+        self._permit.issuer.note_kidnapping(self._moved_at, is_carried=is_carried)
 
     def publish_due(self) -> None:
         """Publish the permit, and the transform and the pose if they are due. Also report stalled updates."""
         owns_transform = not self._inputs.has_other_localizer
-        if not owns_transform and self._permit is None and self._limiter is None:
-            return
         with self._lock:
             now = self._settings.now()
             self._keeper.advance()
-            self._publish_limits(now)
+            self._publish_permit(now)
             self._warn_if_stalled(now)
             if owns_transform:
                 self._publish_transform(now)
 
-    def _publish_limits(self, now: float) -> None:
-        """Publish the margin, the speed limit and the permit, as far as they are wanted."""
-        if self._permit is None and self._limiter is None:
-            return
-        pose = self._keeper.pose
-        covariance = None if pose is None else self._covariance(pose, now)
-        if self._limiter is not None:
-            self._limiter.publish(None if pose is None else pose.origin.T_team_ego, covariance, now)
-        if self._permit is not None:
-            self._permit.publish(covariance, now, lacks_margin=self._limiter is not None and self._limiter.demands_stop)
+    def _publish_permit(self, now: float) -> None:
+        if (pose := self._keeper.pose) is None:
+            self._permit.publish(now, None, None)
+        else:
+            self._permit.publish(now, pose.origin.T_team_ego, self._covariance(pose, now))
 
     def _publish_transform(self, now: float) -> None:
         pose = self._keeper.pose
@@ -203,7 +191,7 @@ class MapOutputs:
         text = "; ".join(filter(None, [_EXPLANATIONS[source], cause]))
         level = messages.OK if is_good else messages.WARN
         transform = messages.status_entry(f"dgorl/{robot}/localizer/transform", robot, level, text, source=source)
-        return [*(each.describe() for each in (self._permit, self._limiter) if each is not None), transform]
+        return [*self._permit.describe(), transform]
 
 
 def _unseen_seconds(pose: MapPose, now: float) -> float:

@@ -166,7 +166,7 @@ class Outputs:
         peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, estimates_of(robots))
         if world_pose is not None:
             peers = [place_on_map(peer, world_pose.tangent) for peer in peers]
-        points = obstacles.obstacle_points(peers, self._settings.peer_radius)
+        points = obstacles.obstacle_points(peers, self._settings.permit.peer_radius)
         self._node.publish(self.prefix + "obstacles", obstacles.cloud(header, points))
         self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
 

@@ -7,20 +7,21 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal
 
 from dgorl.configuration import Motion, Place
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2.live_map import resolve
 from dgorl.logs.bags.mapping import MAP_FRAME, BagMap
 from dgorl.measurements import WORLD
-from dgorl.occupancy.grid import OccupancyMap
+from dgorl.permit.settings import PermitSettings
 
 PLACEHOLDER = "{robot}"
 TF_VALID_PERIODS = 2
 """By default, the transform from the team frame is dated this many updates ahead."""
 AMCL_TOLERANCE_S = 1.0
 """By default, AMCL dates its transform this far ahead, and so does a node that takes its place."""
+NAV2_SPEED_LIMIT_TOPIC = "speed_limit"
+"""By default, Nav2's controller server listens here, and its speed filter publishes here."""
 
 
 @dataclass(frozen=True)
@@ -51,17 +52,6 @@ NAV2_FRAMES = Frames("base_link", "odom", MAP_FRAME)
 
 
 @dataclass(frozen=True)
-class MarginSettings:
-    """How a localizer judges the margin of a robot with a radius in meters, and responds to a small one."""
-
-    site_map: OccupancyMap
-    robot_radius: float
-    response: Literal["slow", "stop", "ignore"]
-    harmless_speed: float
-    """In m/s."""
-
-
-@dataclass(frozen=True)
 class BridgeSettings:
     """The settings of a :class:`dgorl.live.ros2.bridge.Bridge`."""
 
@@ -89,8 +79,6 @@ class BridgeSettings:
     """The time between two updates, in seconds."""
     is_reference: bool = False
     """Whether the robot's ``odom`` frame is the team frame."""
-    peer_radius: float = 0.3
-    """The radius of a peer as an obstacle, in meters."""
     motion: Motion = field(default_factory=Motion)
     """The noise and the limits of the robot's odometry."""
     anchors: Mapping[str, tuple[float, float]] | None = None
@@ -102,14 +90,13 @@ class BridgeSettings:
     """Whether the node takes AMCL's place, so that its transform never stops. This needs ``team_tf``."""
     tolerance: float | None = None
     """The user's choice of ``transform_tolerance``."""
-    max_sigma: float | None = None
-    """The largest σ of the position at which a localizer permits driving, in meters. None publishes no permit."""
+    permit: PermitSettings = field(default_factory=PermitSettings)
+    """The radii and the limits. Only a localizer publishes the permit."""
     detects_lifts: bool = False
     """Whether the robot counts as carried while its IMU shows a sway."""
     has_odometry_heights: bool = False
     """Whether the z of the robot's odometry is its height."""
-    margin: MarginSettings | None = None
-    """None publishes no margin."""
+    speed_limit_topic: str = NAV2_SPEED_LIMIT_TOPIC
 
     @property
     def transform_tolerance(self) -> float:

@@ -1,77 +1,86 @@
-"""Publishes a robot's margin to the walls, and slows Nav2's controller while it is small."""
+"""Gives Nav2's controller the permit's speed limit, without ever lifting that of a speed zone.
+
+The controller obeys only the last message, and Nav2's speed filter publishes only when the zone changes. So the node
+listens to the other limits, and publishes the lower one.
+"""
 
 from __future__ import annotations
 
 import logging
+from typing import NamedTuple
 
 from dgorl.live.ros2 import messages
+from dgorl.live.ros2.dds_node import PUBLISHED_DEFINITIONS
+from dgorl.live.ros2.decoding import UndecodableMessage, decode, store_of
 from dgorl.live.ros2.live_map import resolve
 from dgorl.live.ros2.middleware import Node
-from dgorl.live.ros2.settings import BridgeSettings, MarginSettings
-from dgorl.occupancy.margin import LEAST_MARGIN, Margins, MarginWatch
-from dgorl.se2 import Array
+from dgorl.live.ros2.settings import NAV2_SPEED_LIMIT_TOPIC, BridgeSettings
 
-MARGIN = "std_msgs/msg/Float32"
 SPEED_LIMIT = "nav2_msgs/msg/SpeedLimit"
-TOPIC = "speed_limit"
-"""The topic on which Nav2's controller server listens by default."""
+DEFINITIONS = {
+    **PUBLISHED_DEFINITIONS,
+    "std_msgs/msg/Header": "builtin_interfaces/Time stamp\nstring frame_id",
+    "builtin_interfaces/msg/Time": "int32 sec\nuint32 nanosec",
+}
 NO_LIMIT = 0.0
-LARGEST_MARGIN = 99.0
-"""A larger margin is published as this one, because plots and JSON cannot show an infinite one."""
-_RESPONSES = {"slow": "so it drives slowly", "stop": "so it must stop", "ignore": "so it may touch a wall"}
+OWN_FRAME = "dgorl"
+"""Nav2 ignores the frame of a limit, so it marks those of DGORL's nodes."""
 
 log = logging.getLogger("dgorl.ros2")
 
 
+class Limit(NamedTuple):
+    """A speed in m/s, or else a percentage of the controller's own speed."""
+
+    value: float = NO_LIMIT
+    is_percentage: bool = False
+
+
 class SpeedLimiter:
-    """Publishes the margin on the topic ``margin_topic``. Calls of its methods must not overlap."""
+    """Publishes the speed limit if it ``is_available``, which needs Nav2's messages. Calls must not overlap."""
 
-    def __init__(self, settings: BridgeSettings, margin: MarginSettings, node: Node, margin_topic: str) -> None:
-        self._settings = settings
-        self._margin = margin
+    def __init__(self, settings: BridgeSettings, node: Node) -> None:
         self._node = node
-        self._margin_topic = margin_topic
-        self._watch = MarginWatch(Margins(margin.site_map, margin.robot_radius))
-        self._limit_topic = resolve(TOPIC, settings.namespace)
-        node.advertise(margin_topic, MARGIN)
-        self._limits_speed = margin.response == "slow" and self._advertise_limit()
-
-    @property
-    def demands_stop(self) -> bool:
-        """Whether the margin is small, and the user has asked for a stop then."""
-        return self._margin.response == "stop" and self._watch.is_small
-
-    def publish(self, pose: Array | None, covariance: Array | None, now: float) -> None:
-        """Publish the margin and the limit at ``now`` seconds, given the world pose (3,) and its covariance (3, 3)."""
-        self._watch.update(now, pose, covariance)
-        self._node.publish(self._margin_topic, {"data": self._published_margin})
-        if self._limits_speed:  # The controller server may have started after the last change, so this is repeated.
-            limit = self._margin.harmless_speed if self._watch.is_small else NO_LIMIT
-            header = messages.header(now, self._settings.frames.team)
-            self._node.publish(self._limit_topic, {"header": header, "percentage": False, "speed_limit": limit})
-
-    def describe(self) -> messages.Message:
-        """Return the entry of the status on the last margin."""
-        robot = self._settings.robot
-        is_small = self._watch.is_small
-        response = "ignore" if self._margin.response == "slow" and not self._limits_speed else self._margin.response
-        small = f"the robot's margin to the walls is below {LEAST_MARGIN:g}, {_RESPONSES[response]}"
-        return messages.status_entry(
-            f"dgorl/{robot}/localizer/margin",
-            robot,
-            messages.WARN if is_small else messages.OK,
-            small if is_small else "the robot has enough margin to the walls",
-            margin=f"{self._published_margin:.2f}",
-        )
-
-    @property
-    def _published_margin(self) -> float:
-        return min(self._watch.margin, LARGEST_MARGIN)
-
-    def _advertise_limit(self) -> bool:
+        self._topic = resolve(settings.speed_limit_topic, settings.namespace)
+        self._top_speed = settings.motion.maximum_speed
+        self._types = store_of(DEFINITIONS)
+        self._other = Limit()
+        self._published: Limit | None = None
+        self.is_available = False
+        others = resolve(NAV2_SPEED_LIMIT_TOPIC, settings.namespace)
         try:
-            self._node.advertise(self._limit_topic, SPEED_LIMIT)
+            node.advertise(self._topic, SPEED_LIMIT)
+            node.subscribe(others, SPEED_LIMIT, self._receive, False, reliable=True)
         except RuntimeError as error:
-            log.warning("a small margin slows no robot; install nav2_msgs", extra={"fields": {"why": str(error)}})
-            return False
-        return True
+            log.warning("the speed limit slows no robot; install nav2_msgs", extra={"fields": {"why": str(error)}})
+        else:
+            self.is_available = True
+
+    def publish(self, speed: float | None, now: float) -> None:
+        """Publish the limit at ``now`` seconds, given that of the permit in m/s, if any."""
+        limit = self._other if speed is None else self._find_lower(speed)
+        # The controller server may have started after the last change, so the permit's limit is repeated.
+        if self.is_available and (speed is not None or limit != self._published):
+            header = messages.header(now, OWN_FRAME)
+            message = {"header": header, "percentage": limit.is_percentage, "speed_limit": limit.value}
+            self._node.publish(self._topic, message)
+            self._published = limit
+
+    def _find_lower(self, speed: float) -> Limit:
+        """Return a limit that exceeds neither a speed in m/s nor the other limit."""
+        other = self._other
+        if other.value == NO_LIMIT:
+            return Limit(speed)
+        # The controller's own speed is unknown, but it is at most the top speed.
+        own = 100 * speed / self._top_speed if other.is_percentage else speed
+        return Limit(min(other.value, own), other.is_percentage)
+
+    def _receive(self, raw: bytes) -> None:
+        try:
+            message = decode(self._types, SPEED_LIMIT, raw)
+        except UndecodableMessage as error:
+            log.warning("a speed limit cannot be decoded", extra={"fields": {"why": str(error)}})
+            return
+        if message.header.frame_id != OWN_FRAME:
+            is_limit = message.speed_limit > 0
+            self._other = Limit(float(message.speed_limit), bool(message.percentage)) if is_limit else Limit()

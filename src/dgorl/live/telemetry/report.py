@@ -26,6 +26,7 @@ from dgorl.estimate import (
     polar_of,
 )
 from dgorl.measurements import WORLD
+from dgorl.permit.terms import Permit
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 
@@ -228,6 +229,8 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """The robot's position among surveyed beacons, while it has no ``team_pose``."""
     world_verdict: Verdict | None = None
     """Whether the robot may drive on its world pose. It is null without a world frame, and up to release 0.10.0."""
+    permit: Permit | None = None
+    """Whether the robot may drive, and how fast. It is null for a tag or the gateway, and up to release 0.12.0."""
 
     @property
     def updated(self) -> float:
@@ -256,6 +259,8 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     frame: str | msgspec.UnsetType = msgspec.UNSET
     stalled: bool = False
     overloaded: bool = False
+    permit: Permit | None = None
+    """The permit of the latest estimate, or a stop if that has ended."""
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -308,7 +313,8 @@ def without_expired(line: Line, now: float) -> Line:
 
 def with_lateness(report: Report, now: float) -> Report:
     """Return an estimate line as it is published at ``now`` seconds."""
-    return msgspec.structs.replace(report, lateness=max(report.lateness, round(now - report.updated, 3)))
+    lateness = max(report.lateness, round(now - report.updated, 3))
+    return msgspec.structs.replace(report, lateness=lateness, permit=report.permit and report.permit.as_of(now))
 
 
 def describe_lateness(lateness: float, *, is_overloaded: bool) -> str:

@@ -9,16 +9,13 @@ from math import inf
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimate import WorldStatus, WorldVerdict
-from dgorl.geometry.ellipse import major_sigma
-from dgorl.occupancy.margin import HARMLESS_SPEED, Margins, MarginWatch
+from dgorl.estimate import Estimate
+from dgorl.permit.issuer import PermitIssuer
 from dgorl.se2 import Array
 from dgorl.simulation.floors.errands import Errand
 from dgorl.simulation.floors.planner import RoutePlanner
 from dgorl.simulation.floors.steering import PathFollower, accelerate
 
-MAX_SIGMA_M = 0.7
-"""The launch file's default limit for the drive permit."""
 LOOKAHEAD_M = 0.4
 GOAL_TOLERANCE_M = 0.25
 """Nav2's default."""
@@ -55,12 +52,13 @@ class Driver:
     """
 
     def __init__(
-        self, name: str, planner: RoutePlanner, margins: Margins, errands: Iterator[Errand], speed: float
+        self, name: str, planner: RoutePlanner, issuer: PermitIssuer, errands: Iterator[Errand], speed: float
     ) -> None:
         self.name = name
         self.drive = Drive()
         self.is_guided = False
-        self._watch = MarginWatch(margins)
+        self._issuer = issuer
+        self._speed_limit = inf
         self._errands = errands
         self._errand = next(errands)
         self._follower = PathFollower(planner, self._errand.goal, LOOKAHEAD_M)
@@ -71,22 +69,24 @@ class Driver:
         self._waits_until = -inf
         self._touched_at_m = -inf
 
-    def take(self, verdict: WorldVerdict | None, now: float) -> None:
-        """Grant or revoke the permit by a new estimate, and judge its margin. A permit ends the guidance."""
-        self._believed = None
-        if verdict is None or verdict.pose is None or verdict.status is not WorldStatus.USABLE:
-            return
-        covariance = verdict.pose.covariance
-        if major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1]) <= MAX_SIGMA_M:
-            self._believed = verdict.pose.pose
-            self._watch.update(now, self._believed, covariance)
-            self.is_guided = False
+    def take(self, estimate: Estimate) -> None:
+        """Get a new permit for an estimate. The first that allows driving ends the guidance."""
+        verdict = estimate.world_verdict
+        own = None if verdict is None else verdict.pose
+        pose, covariance = (None, None) if own is None else (own.pose, own.covariance)
+        self._issuer.take(estimate, estimate.stamp)
+        permit = self._issuer.issue(estimate.stamp, pose, covariance)
+        self._believed = pose if permit.may_drive else None
+        self._speed_limit = inf if permit.speed_limit is None else permit.speed_limit
+        self.is_guided &= not permit.may_drive
 
     def command(self, truth: Array, now: float, step_s: float) -> Array:
         """Return the speed and the turn rate (2,) for the step that begins at ``now``, and note that step."""
         pose = truth if self.is_guided else self._believed
-        is_slowed = self._believed is not None and self._watch.is_small and self._speed > HARMLESS_SPEED
-        wanted = np.zeros(2) if pose is None else self._steer(pose, now, HARMLESS_SPEED if is_slowed else self._speed)
+        is_slowed = self._believed is not None and self._speed_limit < self._speed
+        wanted = (
+            np.zeros(2) if pose is None else self._steer(pose, now, self._speed_limit if is_slowed else self._speed)
+        )
         self._twist = accelerate(self._twist, wanted, step_s)
         speed, turn_rate = self._twist.tolist()
         self.drive.working_s += step_s

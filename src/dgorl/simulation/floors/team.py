@@ -1,4 +1,4 @@
-"""The closed loop on a floor, without its estimator: the robots drive by the verdicts that they are given."""
+"""The closed loop on a floor, without its estimator: the robots drive by the estimates that they are given."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from dgorl.estimate import Estimate
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.truth import stationary_truth
 from dgorl.measurements import Measurement
-from dgorl.occupancy.margin import Margins
+from dgorl.permit.issuer import PermitIssuer
+from dgorl.permit.settings import PermitSettings
 from dgorl.se2 import Array
 from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
 from dgorl.simulation.fixes import IndoorFixes
@@ -59,9 +60,10 @@ class SteeredTeam:
         anchors = {name: (*at, scenario.anchor_height) for name, at in floor.anchors.items()}
         model = RadioModel(scenario.range_sigma, scenario.range_bias, scenario.comm_range)
         self._radios = SimulatedRadios(names, anchors, floor.walls, model, scenario.generator("radios"))
-        margins = Margins(floor.site_map, scenario.robot_radius)
+        configuration = Configuration(motion=self._motion, beacons=dict.fromkeys(anchors), site_map=floor.site_map)
+        permits = PermitSettings(configuration, robot_radius=scenario.robot_radius)
         self._drivers = {
-            name: Driver(name, floor.planner, margins, floor.repeat_errands(number), scenario.speed)
+            name: Driver(name, floor.planner, PermitIssuer(name, permits), floor.repeat_errands(number), scenario.speed)
             for number, name in enumerate(names)
         }
         for name, driver in self._drivers.items():
@@ -84,9 +86,9 @@ class SteeredTeam:
         return news
 
     def steer_by(self, estimates: Mapping[str, Estimate]) -> None:
-        """Give each robot without a lidar the verdict on its world pose."""
+        """Give each robot without a lidar its estimate."""
         for name in self.steered:
-            self._drivers[name].take(estimates[name].world_verdict, estimates[name].stamp)
+            self._drivers[name].take(estimates[name])
 
     def record(self) -> Log:
         """Return the log of the drive so far, with its ground truth."""

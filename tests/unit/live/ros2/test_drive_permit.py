@@ -1,4 +1,4 @@
-"""With --max-sigma, Nav2's collision monitor has a current source only while the robot's pose is good."""
+"""Nav2's collision monitor has a current source only while the robot's pose is good."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from dgorl.errors import ConfigurationError
 from dgorl.estimate import TeamFrameStatus
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
-from dgorl.live.ros2.drive_permit import StopReason
 from dgorl.live.telemetry.report import OwnPose
+from dgorl.permit.terms import StopReason
 from dgorl.sensing.faults import FIX, SensorFault
 from tests.docs.pages import BLOCK, ROOT
 from tests.support.live.bench import Bench
@@ -159,8 +159,11 @@ def test_a_robot_with_amcl_stops_while_the_team_contradicts_it(tmp_path: Path) -
     assert not robot.transforms()
 
 
-def test_there_is_no_permit_without_the_option(tmp_path: Path) -> None:
-    assert TOPIC not in Robot(settings_of(tmp_path, localizer=True)).node.advertised
+@pytest.mark.parametrize(("sigma", "reason"), [(0.69, "none"), (0.71, "uncertain")])
+def test_a_localizer_has_a_permit_without_any_option(tmp_path: Path, sigma: float, reason: str) -> None:
+    robot = Robot(settings_of(tmp_path, localizer=True))
+    robot.estimate(**with_covariance(sigma**2, 0.0, 0.0, 0.01, 0.0, 0.01))
+    assert verdict(robot) == reason
 
 
 @pytest.mark.parametrize(("sigma", "localizer"), [(0.0, True), (nan, True), (inf, True), (0.7, False)])

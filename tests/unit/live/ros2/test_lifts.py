@@ -167,10 +167,40 @@ def test_a_drone_is_never_taken_for_lifted(tmp_path: Path, sign: str) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(("settings", "expected"), [("", ["carried", "moved"]), ("detect_lifts: false", [])])
+def test_a_robot_with_a_permit_detects_lifts_by_default(tmp_path: Path, settings: str, expected: list[str]) -> None:
+    notices, _, _ = run_node(tmp_path, drive() + sway(), write_map(tmp_path, {"imu": "/r2/imu"}), settings)
+    assert [kind for kind, _ in notices] == expected
+
+
+def test_a_kobukis_landing_proves_a_lift_whose_beginning_was_missed(tmp_path: Path) -> None:
+    messages = drive() + wheel_drop()[-1:]
+    bag_map = write_map(tmp_path, {"lift": "/r2/events/wheel_drop"})
+    notices, permits, _ = run_node(tmp_path, messages, bag_map)
+    assert notices == [("moved", BOOT + DOWN)]
+    assert all(may_drive for t, may_drive in permits if UP < t < DOWN)
+    assert not any(may_drive for t, may_drive in permits if DOWN + 0.1 < t < 11.0)
+    assert [lift.end for lift in read_bag(tmp_path, messages, bag_map).lifts] == [pytest.approx(BOOT + DOWN)]
+
+
+@pytest.mark.parametrize(("topic", "kind", "is_reliable"), [("/drop", DROP, True), ("/kidnap_status", KIDNAP, False)])
+def test_a_flag_that_is_sent_only_once_is_received_reliably(
+    tmp_path: Path, topic: str, kind: str, is_reliable: bool
+) -> None:
+    asked = {}
+
+    class Node(FakeNode):
+        def subscribe(self, topic: str, *_: Any, reliable: bool = False) -> None:
+            asked[topic] = reliable
+
+    (tmp_path / "team.yaml").write_text("{team: lab, robots: [r1, r2], insecure: true}")
+    options = ros2.Options(robot="r2", team=tmp_path / "team.yaml", map=write_map(tmp_path, {"lift": topic}))
+    Inputs(ros2._bridge_settings(options), Node({topic: kind}), lambda _: None, subscribe_early=True).poll()
+    assert asked[topic] == is_reliable
+
+
 def test_without_the_setting_the_doctor_only_lists_the_lifts(tmp_path: Path) -> None:
-    messages, bag_map = drive() + sway(), write_map(tmp_path, {"imu": "/r2/imu"})
-    assert run_node(tmp_path, messages, bag_map)[0] == []
-    log = read_bag(tmp_path, messages, None)
+    log = read_bag(tmp_path, drive() + sway(), None)
     assert {m.epoch for m in log.measurements if isinstance(m, Movement)} == {0}
     (finding,) = check_lifts(log)
     assert finding.what.startswith("r2: its IMU shows 1 lift: from t = 104.")
@@ -189,6 +219,20 @@ def test_inspect_proposes_the_flags_of_known_bases_even_without_definitions(
     assert (written["version"], written["robots"]["r2"]["lift"]) == (6, {"topic": make()[0].topic, "field": field})
     assert "lift" not in written["robots"]["r1"]
     assert [(lift.start, lift.end) for lift in formats.read(bag).lifts] == [(BOOT + UP, BOOT + DOWN)]
+
+
+def test_inspect_shows_how_a_given_topic_map_uses_the_topics(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def find_use(bag_map: Path | None) -> str:
+        inspect.main(inspect.Options(tmp_path / "bag", json=True, map=bag_map))
+        return next(row["use"] for row in json.loads(capsys.readouterr().out)["series"] if row["name"] == "/r2/lifted")
+
+    read_bag(tmp_path, drive() + own_flag(), None)
+    assert find_use(None) == ""
+    assert "r2" in find_use(write_map(tmp_path, {"lift": "/r2/lifted"}))
+    with pytest.raises(LogError, match=r"map\.yaml:\d+"):
+        find_use(write_map(tmp_path, {"imu": "/r2/missing"}))
 
 
 def test_a_bag_may_end_in_a_lift(tmp_path: Path) -> None:

@@ -287,7 +287,8 @@ def test_the_status_warns_of_lateness(robot: Robot, late_s: float, overloaded: b
     robot.drive(5.0)
     late = replace(report({"r2": TRACKED}), stamp=robot.now - late_s, overloaded=overloaded, **located(1.0))
     robot.outputs.publish_estimate(late)
-    assert [entry["level"] for entry in robot.node.published["/dgorl/r1/status"][-1]["status"]] == levels
+    entries = robot.node.published["/dgorl/r1/status"][-1]["status"]
+    assert [entry["level"] for entry in entries if not entry["name"].endswith("drive_permit")] == levels
 
 
 def test_fast_odometry_continues_a_late_estimate(robot: Robot) -> None:

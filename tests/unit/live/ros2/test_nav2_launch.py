@@ -269,10 +269,17 @@ def test_the_node_slows_the_robot_that_nav2_knows(launch: Launch, own: str, give
     assert float(options["harmless_speed"]) == Options.harmless_speed
 
 
-def test_the_speed_limit_reaches_the_controller_and_never_speeds_it_up(launch: Launch) -> None:
-    own = "controller_server: {ros__parameters: {speed_limit_topic: cap, FollowPath: {desired_linear_vel: 0.1}}}"
-    agent = launch(own)["agent"]
-    assert (agent.remappings, agent.parameters[0]["harmless_speed"]) == ([("speed_limit", "cap")], "0.1")
+@pytest.mark.parametrize("name", ["desired_linear_vel", "max_linear_vel", "vx_max", "max_vel_x"])
+def test_the_speed_limit_never_speeds_a_controller_up(launch: Launch, name: str) -> None:
+    agent = launch(f"controller_server: {{ros__parameters: {{Careful: {{{name}: 0.1}}}}}}")["agent"]
+    assert agent.parameters[0]["harmless_speed"] == "0.1"
+
+
+def test_other_speed_limits_reach_the_controller_through_the_node(launch: Launch) -> None:
+    nodes = launch("controller_server: {ros__parameters: {speed_limit_topic: cap}}")
+    assert nodes["agent"].remappings == [("speed_limit", "cap")]
+    heard = parameters_of(nodes, "/controller_server")["speed_limit_topic"]
+    assert heard == nodes["agent"].parameters[0]["speed_limit_topic"] == "dgorl/r2/speed_limit"
 
 
 def test_a_margin_that_cannot_be_computed_is_refused(launch: Launch) -> None:

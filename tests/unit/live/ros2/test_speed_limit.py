@@ -1,4 +1,4 @@
-"""With --robot-radius, a localizer publishes its margin, and slows or stops Nav2 while that is small."""
+"""With a site map, a localizer publishes its margin, and slows or stops Nav2 while that is small."""
 
 from __future__ import annotations
 
@@ -13,10 +13,12 @@ import pytest
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
 from dgorl.live.ros2 import messages
+from dgorl.live.ros2.decoding import store_of
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.ros2.speed_limit import NO_LIMIT, SPEED_LIMIT
+from dgorl.live.ros2.speed_limit import DEFINITIONS, NO_LIMIT, SPEED_LIMIT
 from dgorl.live.telemetry.report import OwnPose
 from dgorl.occupancy.files import MAP_FILE, write_map
+from tests.support.bags.recorder import message
 from tests.support.site_maps import map_of
 from tests.unit.live.ros2.test_bridge import FakeNode, live_map
 from tests.unit.live.ros2.test_drive_permit import verdict
@@ -70,9 +72,42 @@ def test_the_user_may_ask_for_a_stop_or_only_for_the_margin(tmp_path: Path, resp
     stand_at(robot, 6.0)
     assert robot.node.published["/dgorl/r1/margin"][-1]["data"] == pytest.approx(2.0)
     assert verdict(robot) == reason
-    assert "/speed_limit" not in robot.node.advertised
+    assert [each["speed_limit"] for each in robot.node.published["/speed_limit"]] == [NO_LIMIT]
     stand_at(robot, 9.0)
     assert verdict(robot) == "none"
+
+
+def test_a_localizer_slows_the_robot_without_any_option(tmp_path: Path) -> None:
+    robot = Robot(settings_of(tmp_path, robot_radius=None))
+    stand_at(robot, 6.0)
+    assert robot.node.published["/speed_limit"][-1]["speed_limit"] == 0.15
+
+
+@pytest.mark.parametrize("topic", ["speed_limit", "own_limit"])
+@pytest.mark.parametrize(
+    ("zone", "in_door"), [((0.3, False), 0.15), ((0.1, False), 0.1), ((50.0, True), 15.0), ((10.0, True), 10.0)]
+)
+def test_a_speed_zone_outlasts_the_nodes_limit(
+    tmp_path: Path, topic: str, zone: tuple[float, bool], in_door: float
+) -> None:
+    def send(value: float, is_percentage: bool, frame: str = "map") -> None:
+        types = store_of(DEFINITIONS)
+        sent = message(
+            types, SPEED_LIMIT, {"header.frame_id": frame, "percentage": is_percentage, "speed_limit": value}
+        )
+        robot.node.callbacks["/speed_limit"](bytes(types.serialize_cdr(sent, SPEED_LIMIT)))
+
+    def limit_at(x: float) -> tuple[float, bool]:
+        stand_at(robot, x)
+        last = robot.node.published[f"/{topic}"][-1]
+        send(last["speed_limit"], last["percentage"], last["header"]["frame_id"])  # A node receives its own messages.
+        return last["speed_limit"], last["percentage"]
+
+    robot = Robot(settings_of(tmp_path, speed_limit_topic=topic))
+    send(*zone)
+    assert [limit_at(x) for x in (3.0, 6.0, 9.0)] == [zone, (in_door, zone[1]), zone]
+    send(NO_LIMIT, False)
+    assert [limit_at(x) for x in (6.0, 9.0)] == [(0.15, False), (NO_LIMIT, False)]
 
 
 def test_a_node_without_nav2s_messages_says_that_it_slows_nothing(
@@ -94,12 +129,11 @@ def test_a_node_without_nav2s_messages_says_that_it_slows_nothing(
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"site_map": None}, "team.yaml: .*Add `site_map`"),
+        ({"site_map": None, "small_margin": "stop"}, "team.yaml: .*Add `site_map`"),
         ({"localizer": False}, "must come with --localizer"),
         ({"robot_radius": float("nan")}, "--robot-radius must be"),
         ({"harmless_speed": 0.0}, "--small-margin stop"),
-        ({"small_margin": "stop"}, "needs --max-sigma"),
-        ({"robot_radius": None, "small_margin": "stop"}, "need --robot-radius"),
+        ({"speed_limit_topic": "speed limit"}, "must be a topic name"),
     ],
 )
 def test_options_that_would_protect_nothing_are_refused(tmp_path: Path, changes: dict[str, Any], message: str) -> None:

@@ -10,7 +10,7 @@ from dgorl import Fix, Range
 from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.estimate import TeamPose, WorldStatus, WorldVerdict
 from dgorl.occupancy.files import MAP_FILE, write_map
-from dgorl.occupancy.margin import HARMLESS_SPEED
+from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.simulation.floors.team import SteeredTeam
 from tests.support.site_maps import map_of
@@ -34,7 +34,8 @@ def drive(scenario, error=0.0, sigma=0.02, status=WorldStatus.USABLE, **options)
         for name, truth in zip(scenario.names, team._poses[-1], strict=True):
             is_before_door = not team.drives[name].contacts if name in team.steered else True
             pose = TeamPose("world", truth + np.array([0, error * is_before_door, 0]), covariance, covariance, 0)
-            estimates[name] = SimpleNamespace(stamp=now, world_verdict=WorldVerdict(status, pose, 0, {}))
+            alone = {"peers": {}, "twist": (0.0, 0.0, 0.0), "team_frame_status": None}
+            estimates[name] = SimpleNamespace(stamp=now, world_verdict=WorldVerdict(status, pose, 0, {}), **alone)
         team.steer_by(estimates)
     return team
 

@@ -1,0 +1,25 @@
+"""The entries for the robots of the team file of which the estimator knows nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+
+from dgorl.estimate import ReasonCode, Status
+from dgorl.live.telemetry.report import Peer
+from dgorl.protocol.bundles.keys import Roster
+
+_SILENT = Peer(
+    pose=None,
+    covariance=None,
+    status=Status.ISOLATED,
+    probability=0.0,
+    age=None,
+    reason="nothing has been received from this peer",
+    resolve_by="start its agent, or come into its range",
+    reason_code=ReasonCode.NOT_LINKED,
+)
+
+
+def find_silent_peers(roster: Roster, ego: str, known: Container[str]) -> dict[str, Peer]:
+    """Return an ``isolated`` peer for each other robot of the team that is not ``known``."""
+    return {name: _SILENT for name in roster.robots if name != ego and name not in known and roster.is_robot(name)}

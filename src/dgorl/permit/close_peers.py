@@ -1,0 +1,127 @@
+"""Stops a robot at a short range that no located peer explains, because nothing else keeps it from that peer.
+
+A range has no direction, and a standing robot learns none. So the robot stands only for a while, and then creeps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from math import hypot
+from typing import Protocol
+
+from dgorl.estimate import Status
+from dgorl.measurements import WORLD
+from dgorl.permit.settings import PermitSettings
+from dgorl.se2 import Array
+
+
+@dataclass(frozen=True)
+class ClosePeerTuning:
+    """The distances and times of the stop."""
+
+    gap_m: float = 0.1
+    """This much is to be left between the two bodies."""
+    range_delay_s: float = 0.35
+    """The bounds on a distance rest on several ranges, so their middle is about this old."""
+    deceleration: float = 1.0
+    """A base brakes with at least this many m/s²."""
+    first_stop_s: float = 4.0
+    """A peer that only passes has left after this time."""
+    last_stop_s: float = 12.0
+    """A robot that creeps up to the peer stands once more. Nav2 tries another way after 10 s without progress."""
+    approach_m: float = 0.1
+    """A robot creeps up to a peer if the range has shrunk by this much."""
+    least_speed: float = 0.03
+    """A slower robot stands, in m/s."""
+    hold_s: float = 2.0
+    """A peer counts as close for this much longer, so that the noise of its ranges begins no new stop."""
+
+
+_TUNING = ClosePeerTuning()
+
+
+class RangedPeer(Protocol):
+    """A :class:`dgorl.PeerEstimate`, or a peer of an agent's line."""
+
+    @property
+    def status(self) -> Status:
+        """Whether the peer is located."""
+
+    @property
+    def pose(self) -> Array | Sequence[float] | None:
+        """Its pose (3,) in the robot's frame."""
+
+    @property
+    def range_bounds(self) -> tuple[float, float] | None:
+        """The shortest and the longest distance in meters that its newest ranges allow."""
+
+
+@dataclass
+class _Encounter:
+    """The time for which one peer is close. It began at a ``speed`` in m/s, and at most ``farthest_m`` away."""
+
+    speed: float
+    farthest_m: float
+    seen_at: float
+    stands_until: float
+    had_last_stop: bool = False
+
+
+class ClosePeers:
+    """Follows the ranges of one robot. Each peer stops it at most twice while it stays close."""
+
+    def __init__(self, settings: PermitSettings) -> None:
+        self._settings = settings
+        self._ignored = {WORLD, *settings.configuration.beacons}
+        self._encounters: dict[str, _Encounter] = {}
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The peers that are close, so that the robot may at most creep."""
+        return tuple(sorted(self._encounters))
+
+    def demand_stop(self, now: float) -> bool:
+        """Return whether the robot must stand at ``now`` seconds."""
+        return any(now < each.stands_until for each in self._encounters.values())
+
+    def take(self, now: float, peers: Mapping[str, RangedPeer], speed: float) -> None:
+        """Take the peers of an estimate at ``now`` seconds, and the robot's own speed in m/s."""
+        recent = self._encounters.items()
+        self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
+        for name, peer in peers.items():
+            if name not in self._ignored and peer.range_bounds is not None and not _is_explained(peer):
+                self._take_range(name, peer.range_bounds, now, speed)
+
+    def _take_range(self, name: str, bounds: tuple[float, float], now: float, speed: float) -> None:
+        harmless_speed = self._settings.harmless_speed
+        _, farthest_m = bounds
+        first = _Encounter(max(speed, harmless_speed), farthest_m, now, now + _TUNING.first_stop_s)
+        encounter = self._encounters.get(name, first)
+        if not self._is_within_reach(bounds, encounter.speed):
+            return
+        self._encounters[name] = encounter
+        encounter.seen_at = now
+        is_creeping = now >= encounter.stands_until and speed > _TUNING.least_speed
+        has_approached = farthest_m < encounter.farthest_m - _TUNING.approach_m
+        is_about_to_touch = has_approached and self._is_within_reach(bounds, harmless_speed)
+        if is_creeping and is_about_to_touch and not encounter.had_last_stop:
+            encounter.had_last_stop = True
+            encounter.stands_until = now + _TUNING.last_stop_s
+
+    def _is_within_reach(self, bounds: tuple[float, float], speed: float) -> bool:
+        """Return whether a robot at this speed in m/s must brake now for a peer straight ahead."""
+        settings = self._settings
+        reaction_m = speed * (settings.configuration.period + _TUNING.range_delay_s)
+        braking_m = speed**2 / (2 * _TUNING.deceleration)
+        reach_m = settings.robot_radius + settings.peer_radius + _TUNING.gap_m + reaction_m + braking_m
+        nearest_m, farthest_m = bounds
+        # The lower bound is cut off at zero, which moves the middle outward.
+        return nearest_m <= 0 or (nearest_m + farthest_m) / 2 < reach_m
+
+
+def _is_explained(peer: RangedPeer) -> bool:
+    """Return whether a peer is located, and no farther away than its ranges allow. A wall only lengthens those."""
+    if peer.status not in (Status.POSITION, Status.TRACKED) or peer.pose is None or peer.range_bounds is None:
+        return False
+    return hypot(peer.pose[0], peer.pose[1]) <= peer.range_bounds[1]

@@ -1,0 +1,187 @@
+"""Decides from a robot's estimates whether it may drive, and how fast."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import hypot, inf
+from typing import Protocol
+
+from dgorl.configuration import site_map_of
+from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
+from dgorl.estimator.output.world_verdict import has_heading, verdict_without_pose
+from dgorl.geometry.ellipse import major_sigma
+from dgorl.occupancy.margin import Margins, MarginWatch
+from dgorl.permit.close_peers import ClosePeers, RangedPeer
+from dgorl.permit.settings import PermitSettings
+from dgorl.permit.terms import EXPLANATIONS, Permit, StopReason
+from dgorl.se2 import Array
+
+OLDEST_ESTIMATE_S = 5.0
+"""The next estimate may be overdue by this long. Odometry bridges that time, but it cannot show a fault."""
+SETTLING_S = 2.0
+"""For this long after ``moved``, an estimate may still continue the robot's old trajectory."""
+LARGEST_CORRECTION_M = 0.5
+LARGEST_CORRECTION_RAD = 0.25
+"""After a larger correction of its pose, a robot stands until its controller has it."""
+LARGEST_MARGIN = 99.0
+"""A larger margin is given as this one, because plots and JSON cannot show an infinite one."""
+
+_REASONS = {
+    WorldStatus.USABLE: StopReason.NONE,
+    WorldStatus.NO_POSE: StopReason.NO_POSE,
+    WorldStatus.NO_HEADING: StopReason.UNCERTAIN,
+    WorldStatus.UNCONFIRMED: StopReason.UNCONFIRMED,
+    WorldStatus.INCONSISTENT: StopReason.NO_POSE,
+    WorldStatus.FIX_DISPUTED: StopReason.FIX_DISPUTED,
+    WorldStatus.POSE_DISPUTED: StopReason.POSE_DISPUTED,
+    WorldStatus.MAP_DISPUTED: StopReason.MAP_DISPUTED,
+    WorldStatus.CARRIED: StopReason.CARRIED,
+    WorldStatus.MOVED: StopReason.MOVED,
+}
+
+
+class AnyVerdict(Protocol):
+    """A :class:`dgorl.WorldVerdict`, or the verdict of an agent's line."""
+
+    @property
+    def status(self) -> WorldStatus:
+        """Whether the world pose is usable, or why not."""
+
+    @property
+    def pose(self) -> object:
+        """The world pose, or None."""
+
+    @property
+    def objections(self) -> Sequence[Witness]:
+        """The witnesses that contradict it."""
+
+    @property
+    def reason(self) -> str:
+        """The status in words."""
+
+    @property
+    def resolve_by(self) -> str:
+        """The advice to the operator."""
+
+
+class AnyEstimate(Protocol):
+    """A :class:`dgorl.Estimate`, or an agent's estimate line."""
+
+    @property
+    def stamp(self) -> float:
+        """The time in seconds that it describes."""
+
+    @property
+    def peers(self) -> Mapping[str, RangedPeer]:
+        """The peers by name."""
+
+    @property
+    def twist(self) -> tuple[float, float, float]:
+        """The robot's own velocity in m/s and rad/s."""
+
+    @property
+    def team_frame_status(self) -> TeamFrameStatus | None:
+        """Whether the robot has a team pose, or why not."""
+
+    @property
+    def world_verdict(self) -> AnyVerdict | None:
+        """The verdict on its world pose, or None without a world frame."""
+
+
+class PermitIssuer:
+    """Issues the permits of one robot. Give it each estimate with :meth:`take`, and call :meth:`issue` at any rate.
+
+    Times are in seconds. Any thread may call :meth:`note_kidnapping`. Calls of the other methods must not overlap.
+    """
+
+    def __init__(self, robot: str, settings: PermitSettings) -> None:
+        self._robot = robot
+        self._settings = settings
+        self._slow_speed = min(settings.harmless_speed, settings.top_speed_of(robot))
+        site_map = site_map_of(settings.configuration)
+        self._walls = None if site_map is None else MarginWatch(Margins(site_map, settings.robot_radius))
+        self._close_peers = ClosePeers(settings)
+        self._verdict = self._without_pose(WorldStatus.NO_POSE)
+        self._steers_by_wrong_fixes = False
+        self._updated_at: float | None = None
+        self._located_at = -inf
+        self._moved_at = -inf
+        self._is_carried = False
+        self._pending = -inf, -inf
+        """The times between which the controller still has a pose that has been corrected."""
+
+    @property
+    def has_small_margin(self) -> bool:
+        """Whether the margin to the walls counted as small in the last permit."""
+        return self._walls is not None and self._walls.is_small
+
+    def take(self, estimate: AnyEstimate, updated_at: float, *, steers_by_fixes: bool = False) -> None:
+        """Take the estimate of an update. ``steers_by_fixes`` says that another localizer gives the robot its pose."""
+        verdict = estimate.world_verdict or self._without_pose(WorldStatus.NO_POSE)
+        self._updated_at = updated_at
+        self._verdict = verdict
+        self._steers_by_wrong_fixes = steers_by_fixes and Witness.FIXES in verdict.objections
+        if updated_at < self._located_at:  # The clock was set back.
+            self._moved_at = min(self._moved_at, updated_at)
+            self._located_at = -inf
+        # Without odometry, the estimate only predicts the old trajectory.
+        if verdict.pose is not None and estimate.team_frame_status is not TeamFrameStatus.OWN_ODOMETRY_LATE:
+            self._located_at = estimate.stamp
+        self._close_peers.take(updated_at, estimate.peers, hypot(*estimate.twist[:2]))
+
+    def note_correction(self, correction: Array, now: float, delay_s: float) -> None:
+        """Note a change (3,) of the robot's pose, which reaches its controller only after a delay."""
+        if hypot(*correction[:2]) > LARGEST_CORRECTION_M or abs(correction[2]) > LARGEST_CORRECTION_RAD:
+            self._pending = now, now + delay_s
+
+    def note_kidnapping(self, now: float, *, is_carried: bool) -> None:
+        """Note that the robot was picked up, or else put down, before an estimate shows that."""
+        self._moved_at = now
+        self._is_carried = is_carried
+
+    def issue(self, now: float, pose: Array | None, covariance: Array | None) -> Permit:
+        """Return the permit for the world pose (3,) by which the robot steers, and its covariance (3, 3), if any."""
+        margin = None
+        if self._walls is not None:
+            self._walls.update(now, pose, covariance)
+            margin = min(self._walls.margin, LARGEST_MARGIN)
+        stop = self._find_stop(covariance, now)
+        if isinstance(stop, StopReason):
+            stop_reason, reason = stop, EXPLANATIONS[stop]
+        else:
+            stop_reason, reason = _REASONS[stop.status], f"{stop.reason}; {stop.resolve_by}"
+        close_peers = self._close_peers.names
+        is_slow = bool(close_peers) or (self.has_small_margin and self._settings.small_margin == "slow")
+        valid_until = (now if self._updated_at is None else self._updated_at) + self._patience_s
+        return Permit(stop_reason, reason, self._slow_speed if is_slow else None, valid_until, margin, close_peers)
+
+    @property
+    def _patience_s(self) -> float:
+        return self._settings.configuration.period + OLDEST_ESTIMATE_S
+
+    def _without_pose(self, status: WorldStatus) -> AnyVerdict:
+        return verdict_without_pose(status, self._robot, 0)
+
+    def _find_stop(self, covariance: Array | None, now: float) -> AnyVerdict | StopReason:
+        """Return the verdict that stops the robot, or else what the permit has to add to the last one."""
+        if self._is_carried:
+            return self._without_pose(WorldStatus.CARRIED)
+        if self._updated_at is not None and abs(now - self._updated_at) > self._patience_s:
+            return StopReason.LATE
+        if self._located_at < self._moved_at + SETTLING_S:
+            return self._without_pose(WorldStatus.MOVED)
+        if self._verdict.status is not WorldStatus.USABLE:
+            return self._verdict
+        if self._steers_by_wrong_fixes:
+            return StopReason.FIX_DISPUTED
+        if covariance is None or not self._is_certain(covariance):
+            return StopReason.UNCERTAIN
+        if self._pending[0] <= now < self._pending[1]:
+            return StopReason.TRANSFORM_PENDING
+        if self.has_small_margin and self._settings.small_margin == "stop":
+            return StopReason.SMALL_MARGIN
+        return StopReason.CLOSE_PEER if self._close_peers.demand_stop(now) else StopReason.NONE
+
+    def _is_certain(self, covariance: Array) -> bool:
+        sigma = major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1])
+        return sigma <= self._settings.max_sigma and has_heading(covariance)

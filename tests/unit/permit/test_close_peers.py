@@ -1,0 +1,100 @@
+"""A robot stops at a short range that no located peer explains, and that stop ends in a creep."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import groupby
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from dgorl import Configuration, Status
+from dgorl.configuration import Motion
+from dgorl.estimate import WorldStatus
+from dgorl.permit.issuer import PermitIssuer
+from dgorl.permit.settings import PermitSettings
+from dgorl.permit.terms import Permit, StopReason
+
+PERIOD = 0.5
+NOISE_M = 0.7
+USABLE = SimpleNamespace(status=WorldStatus.USABLE, pose=(), objections=(), reason="", resolve_by="")
+DEFAULTS = PermitSettings()
+
+
+class Robot:
+    """It has a good world pose, and one peer straight ahead."""
+
+    def __init__(self, settings: PermitSettings = DEFAULTS) -> None:
+        self.now = 100.0
+        self._issuer = PermitIssuer("r1", settings)
+
+    def update(self, distance: float, speed: float, believed: float | None = None) -> Permit:
+        self.now += PERIOD
+        bounds = max(distance - NOISE_M, 0.0), distance + NOISE_M
+        peer = SimpleNamespace(status=Status.ISOLATED, pose=None, range_bounds=bounds)
+        if believed is not None:
+            peer = SimpleNamespace(status=Status.TRACKED, pose=(believed, 0.0, 0.0), range_bounds=bounds)
+        values = {"peers": {"r2": peer}, "twist": (speed, 0.0, 0.0), "world_verdict": USABLE}
+        self._issuer.take(SimpleNamespace(stamp=self.now, team_frame_status=None, **values), self.now)
+        return self._issuer.issue(self.now, np.zeros(3), 0.01 * np.eye(3))
+
+
+@pytest.mark.parametrize(("believed", "stops"), [(None, True), (4.0, True), (0.9, False), (0.2, False)])
+def test_only_a_peer_that_is_located_that_close_explains_a_short_range(believed: float | None, stops: bool) -> None:
+    permit = Robot().update(0.8, 0.5, believed)
+    expected = (StopReason.CLOSE_PEER, ("r2",)) if stops else (StopReason.NONE, ())
+    assert (permit.stop_reason, permit.close_peers) == expected
+
+
+@pytest.mark.parametrize(
+    ("changes", "speed", "stops"),
+    [({}, 0.5, False), ({}, 1.0, True), ({"robot_radius": 0.6}, 0.5, True), ({"peer_radius": 0.7}, 0.5, True)],
+)
+def test_the_distance_follows_from_the_radii_and_the_speed(changes: dict, speed: float, stops: bool) -> None:
+    assert Robot(replace(DEFAULTS, **changes)).update(1.5, speed).may_drive != stops
+
+
+def test_an_anchor_stops_nobody() -> None:
+    assert Robot(PermitSettings(Configuration(beacons={"r2": (1.0, 2.0)}))).update(0.5, 0.5).may_drive
+
+
+def test_the_stop_ends_in_a_creep_and_the_creep_ends_with_the_short_range() -> None:
+    robot = Robot()
+    permits = [robot.update(0.6 + 0.1 * (k % 2), 0.0) for k in range(100)]
+    assert [each.may_drive for each in permits] == [False] * 8 + [True] * 92
+    assert {each.speed_limit for each in permits} == {0.15}
+    assert [robot.update(3.0, 0.15) for _ in range(6)][-1].speed_limit is None
+
+
+def test_a_robot_that_creeps_up_to_the_peer_stands_once_more_before_it_touches() -> None:
+    robot = Robot()
+    distance, speed = 3.0, 0.5
+    history = []
+    while distance > 0.3:
+        assert robot.now < 200.0, "a stop does not end"
+        permit = robot.update(distance, speed)
+        speed = (permit.speed_limit or 0.5) if permit.may_drive else 0.0
+        distance -= speed * PERIOD
+        history.append((speed, distance))
+    assert [speed for speed, _ in groupby(speed for speed, _ in history)] == [0.5, 0.0, 0.15, 0.0, 0.15]
+    assert min(distance for speed, distance in history if not speed) > DEFAULTS.robot_radius + DEFAULTS.peer_radius
+
+
+def test_a_clock_that_is_set_back_does_not_prolong_the_stop() -> None:
+    robot = Robot()
+    robot.update(0.6, 0.0)
+    robot.now = 0.0
+    assert [robot.update(0.6, 0.0) for _ in range(10)][-1].may_drive
+
+
+def test_the_limit_never_exceeds_the_robots_top_speed() -> None:
+    slow = PermitSettings(Configuration(motion=Motion(maximum_speed=0.1)))
+    assert Robot(slow).update(0.6, 0.1).speed_limit == 0.1
+
+
+def test_a_permit_ends_without_a_new_estimate() -> None:
+    robot = Robot()
+    permit = robot.update(5.0, 0.5)
+    assert permit.as_of(robot.now + 5.0).may_drive
+    assert permit.as_of(robot.now + 6.0).stop_reason is StopReason.LATE
