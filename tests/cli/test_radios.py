@@ -87,6 +87,21 @@ def test_anchors_are_planned_for_the_recorded_paths() -> None:
     assert [x < 12 for x, _ in beacons.values()] == [True] * 3
 
 
+def test_an_anchor_out_of_reach_is_named(capsys: pytest.CaptureFixture[str]) -> None:
+    add("--anchors", "5,3 900,100")
+    warnings = capsys.readouterr().err
+    assert "the anchor a2 is never within reach" in warnings
+    assert "a1" not in warnings
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-32", "utf-8-sig"])
+def test_the_mark_survives_another_encoding(encoding: str) -> None:
+    add()
+    team = Path("new/team.yaml")
+    team.write_text(team.read_text("utf-8"), encoding)
+    assert SIMULATED_RANGES in dgorl.open("new").notes
+
+
 def test_a_map_in_another_frame_gets_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
     Path("other").mkdir()
     write_map(map_of(origin=(50.0, 0.0, 0.0)), Path("other"))

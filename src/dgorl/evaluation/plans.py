@@ -30,6 +30,8 @@ class Plan:
 
     setups: Sequence[FloorAssessment]
     anchors: Mapping[str, Sequence[float]]
+    has_goals: bool = False
+    """Whether the user has chosen where the robots drive, so that the rest of the floor does not matter."""
 
     @property
     def least_sufficient(self) -> int | None:
@@ -49,15 +51,28 @@ class Plan:
         count = len(driving.anchors) or ANCHOR_COUNTS[0]
         return {name: list(position) for name, position in list(self.anchors.items())[:count]}
 
+    @property
+    def doubt(self) -> str | None:
+        """Why the drive was too short for a conclusion, as a clause, or None."""
+        driving = self.setups[self.chosen].driving
+        assert driving is not None
+        if driving.driven_m < LEAST_DRIVEN_M:
+            return f"the robots have driven only {driving.driven_m:.0f} m"
+        if not self.has_goals and driving.visited_share < LEAST_VISITED_SHARE:
+            return f"the robots have visited only {100 * driving.visited_share:.0f} % of the floor"
+        return None
+
     def summarize(self) -> dict[str, Any]:
         """Return the content of plan.json."""
         setups: list[dict[str, Any]] = [
             each.summarize() | {"suffices": not list_shortfalls(each)} for each in self.setups
         ]
+        is_proven = self.least_sufficient is not None and self.doubt is None
         return {
-            "least_sufficient": None if self.least_sufficient is None else setups[self.chosen]["driving"]["setup"],
+            "least_sufficient": setups[self.chosen]["driving"]["setup"] if is_proven else None,
             "setups": setups,
             "anchors": {name: list(position) for name, position in self.anchors.items()},
+            "doubt": self.doubt,
         }
 
 
@@ -73,7 +88,8 @@ def compare_setups(scenario: Scenario, floor: Floor, on_update: OnUpdate) -> Pla
     while teams:  # A team that has driven holds all its measurements.
         setups.append(assess_team(teams.pop(0), on_update))
     height = [scenario.anchor_height] if scenario.anchor_height else []
-    return Plan(setups, {name: [*position, *height] for name, position in floor.anchors.items()})
+    anchors = {name: [*position, *height] for name, position in floor.anchors.items()}
+    return Plan(setups, anchors, has_goals=bool(scenario.goals))
 
 
 def list_shortfalls(floor: FloorAssessment) -> list[str]:
@@ -92,7 +108,7 @@ def list_shortfalls(floor: FloorAssessment) -> list[str]:
     return shortfalls
 
 
-def describe_plan(plan: Plan, *, has_goals: bool) -> Iterator[str]:
+def describe_plan(plan: Plan) -> Iterator[str]:
     """Yield the conclusion in sentences."""
     chosen = plan.setups[plan.chosen]
     assert chosen.driving is not None
@@ -107,8 +123,6 @@ def describe_plan(plan: Plan, *, has_goals: bool) -> Iterator[str]:
         for larger in plan.setups[plan.chosen + 1 :]:
             if larger.driving is not None and (shortfalls := list_shortfalls(larger)):
                 yield f"But with {larger.driving.setup}, {', and '.join(shortfalls)}, so try other seeds."
-    if (driven_m := chosen.driving.driven_m) < LEAST_DRIVEN_M:
-        yield f"Do not rely on this: the robots have driven only {driven_m:.0f} m, so simulate more --minutes."
-    elif not has_goals and (share := chosen.driving.visited_share) < LEAST_VISITED_SHARE:
-        yield f"The robots have visited only {100 * share:.0f} % of the floor, so simulate more --minutes."
+    if plan.doubt is not None:
+        yield f"Do not rely on this: {plan.doubt}, so simulate more --minutes."
     yield "Run the plan with three values of --seed, and choose a setup that suffices in all of them."

@@ -63,6 +63,12 @@ def open_text(path: Path) -> Iterator[TextIOWrapper]:
             yield text
 
 
+def read_text(path: Path) -> str:
+    """Return the whole text of a file, as :func:`open_text` decodes it."""
+    with open_text(path) as file:
+        return file.read()
+
+
 def _as_windows_1252(error: UnicodeError) -> tuple[str, int]:
     if not isinstance(error, UnicodeDecodeError):
         raise error

@@ -6,7 +6,6 @@ import os
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -116,7 +115,7 @@ def _preference(file: TableFile) -> tuple[bool, int, int, bool]:
 def _candidates(folder: Path, report: ReadReport, used: Collection[Path] = ()) -> dict[str, list[TableFile]]:
     roles: dict[str, list[TableFile]] = defaultdict(list)
     others = []
-    files = list(_files(folder))
+    files = list(_files(folder, report))
     other_topics = _find_other_topics([path for path, _ in files])
     used_paths = set(map(os.path.realpath, used))
     for path, subfolder in files:
@@ -151,7 +150,7 @@ def _find_other_topics(paths: Sequence[Path]) -> set[Path]:
     return {path for path, found in topics.items() if path not in exports and (path.parent, found[1]) in logs}
 
 
-def _files(folder: Path) -> Iterator[tuple[Path, str]]:
+def _files(folder: Path, report: ReadReport) -> Iterator[tuple[Path, str]]:
     """Yield the visible files of a folder and of its robots' subfolders, each with the name of its subfolder."""
     try:
         entries = _visible(folder)
@@ -161,12 +160,15 @@ def _files(folder: Path) -> Iterator[tuple[Path, str]]:
         if not entry.is_dir():
             yield entry, ""
             continue
-        with suppress(OSError):
+        try:
             files = [path for path in _visible(entry) if path.is_file()]
-            is_log_itself = any(path.name.lower() in _SINGLE_FILES for path in files)
-            tables = (path for path in files if path.suffix.lower() in _TABLE_SUFFIXES)
-            if not is_log_itself and any(_table_role(path, entry.name) for path in tables):
-                yield from ((path, entry.name) for path in files)
+        except OSError as error:  # It may hold a robot's tables.
+            report.unread[entry.name] = f"this folder cannot be read: {error.strerror}"
+            continue
+        is_log_itself = any(path.name.lower() in _SINGLE_FILES for path in files)
+        tables = (path for path in files if path.suffix.lower() in _TABLE_SUFFIXES)
+        if not is_log_itself and any(_table_role(path, entry.name) for path in tables):
+            yield from ((path, entry.name) for path in files)
 
 
 def _visible(folder: Path) -> list[Path]:

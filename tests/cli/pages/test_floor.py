@@ -83,6 +83,17 @@ def test_a_run_without_a_map_keeps_the_users_floor_plan(dgorl: Dgorl, tmp_path: 
     assert (out / "figures/floor.png").read_bytes() == b"a plan"
 
 
+@pytest.mark.parametrize("file", ["events.csv", "figures/floor.png", "relative/r1/r2.csv"])
+def test_a_file_in_the_way_is_refused_before_the_drive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str
+) -> None:
+    (tmp_path / file).parent.mkdir(parents=True, exist_ok=True)
+    (tmp_path / file).write_text("mine")
+    monkeypatch.setattr(demo, "run_trial", lambda *_: pytest.fail("it drives"))
+    with pytest.raises(DgorlError, match=file):
+        demo.main(parse(demo.Options, "demo", "", ["--floor", "office", "--out", str(tmp_path)]))
+
+
 def test_a_log_never_displaces_its_own_floor(tmp_path: Path) -> None:
     write_map(map_of(), tmp_path)
     with pytest.raises(DgorlError, match="would replace this file of the floor"):
@@ -161,10 +172,11 @@ def test_a_plan_compares_five_setups_and_writes_the_anchors(
     section = (tmp_path / "out/anchors.yaml").read_text()
     (tmp_path / "team.yaml").write_text(f"team: lab\nrobots: [r1]\ninsecure: true\n{section}")
     written = TeamFile.read(tmp_path / "team.yaml").configuration.beacons
-    assert len(written) == (16 if summary["least_sufficient"] is None else 4)
+    suffices = any(each["suffices"] for each in summary["setups"])
+    assert len(written) == (4 if suffices else 16)
     assert all(list(at) == summary["anchors"][name] for name, at in written.items())
     with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
         page.wait_for_selector("body[data-ready=yes]")
         assert "<script>hall" in page.locator("#title").inner_text()
         assert page.locator("#setups th").all_inner_texts() == ["", *setups]
-        assert page.locator("#passages").count() == (summary["least_sufficient"] is None)
+        assert page.locator("#passages").count() == (not suffices)

@@ -19,13 +19,15 @@ FAULTS = {
 }
 
 
-def plan_of(*faults):
+def plan_of(*faults, driven_m=300.0, visited_share=0.9, has_goals=False):
     setups = []
     for count, fault in zip((4, 8, 16), faults, strict=True):
-        driving = Driving(f"{count} anchors", 100.0, [], 0.0, 0.0, 0.9, np.zeros((1, 3)), np.zeros((count, 2)))
+        driving = Driving(
+            f"{count} anchors", driven_m, [], 0.0, 0.0, visited_share, np.zeros((1, 3)), np.zeros((count, 2))
+        )
         floor = assess_floor(record({"r1": 0.0}, 0.2 if fault == "narrow" else 0.05), SITE, ())
         setups.append(replace(floor, driving=replace(driving, **FAULTS.get(fault, {}))))
-    return Plan(setups, ANCHORS)
+    return Plan(setups, ANCHORS, has_goals)
 
 
 @pytest.mark.parametrize("fault", ["narrow", *FAULTS])
@@ -36,16 +38,25 @@ def test_the_least_setup_without_a_fault_is_chosen(fault):
 
 
 def test_a_plan_says_what_remains_and_doubts_a_lucky_setup():
-    assert next(describe_plan(plan_of("touched", "narrow", "narrow"), has_goals=True)) == (
+    assert next(describe_plan(plan_of("touched", "narrow", "narrow"))) == (
         "No setup suffices. With 16 anchors, 1 passage remains too narrow."
     )
-    assert "try other seeds" in " ".join(describe_plan(plan_of(None, "touched", None), has_goals=True))
+    assert "try other seeds" in " ".join(describe_plan(plan_of(None, "touched", None)))
 
 
-def test_a_plan_warns_of_a_drive_that_is_too_short_even_with_goals():
-    assert "Do not rely on this: the robots have driven only 100 m" in " ".join(
-        describe_plan(plan_of(None, None, None), has_goals=True)
-    )
+@pytest.mark.parametrize(
+    ("drive", "doubt"),
+    [
+        ({"driven_m": 100.0, "has_goals": True}, "the robots have driven only 100 m"),
+        ({"visited_share": 0.2}, "the robots have visited only 20 % of the floor"),
+        ({"visited_share": 0.2, "has_goals": True}, None),
+    ],
+)
+def test_a_drive_that_is_too_short_approves_no_setup(drive, doubt):
+    plan = plan_of(None, None, None, **drive)
+    summary = plan.summarize()
+    assert (summary["least_sufficient"], summary["doubt"]) == (None if doubt else "4 anchors", doubt)
+    assert (f"Do not rely on this: {doubt}" in " ".join(describe_plan(plan))) == bool(doubt)
 
 
 def test_contacts_at_one_door_are_one_place():

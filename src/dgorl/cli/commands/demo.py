@@ -24,7 +24,9 @@ from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_f
 from dgorl.cli.session import Session, run_session
 from dgorl.cli.terminal import terminal
 from dgorl.errors import ConfigurationError
+from dgorl.evaluation.result_folder import RESULTS, planned_files, unrecorded_results
 from dgorl.evaluation.trials import assess_team, count_updates, run_trial
+from dgorl.io.output_files import check_output
 from dgorl.runtime.resources import gc_frozen
 from dgorl.simulation.floors.files import find_floor
 from dgorl.simulation.floors.team import SteeredTeam
@@ -115,6 +117,9 @@ def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
     check_replaceable(out / "log", find_floor(str(scenario.floor)))
     errors = terminal(stderr=True)
     floor = prepare_floor(scenario, errors)
+    members = (*scenario.names, *floor.anchors)
+    planned = planned_files(scenario.names, members, with_report=not options.no_report, has_map=True)
+    check_output(out, RESULTS, planned=planned, earlier=unrecorded_results)
     with gc_frozen(), show_progress("driving", 2 * count_updates(scenario), errors) as advance:
         trial = run_trial(SteeredTeam(scenario, floor), advance)
         without_radios = assess_team(SteeredTeam(scenario, floor, have_radios=False), advance)

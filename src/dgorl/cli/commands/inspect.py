@@ -3,6 +3,7 @@
 Examples:
   dgorl inspect recording.mcap
   dgorl inspect recording.mcap --write topics.yaml
+  dgorl inspect recording.mcap --topic-map topics.yaml
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from rich.console import Console
 from rich.table import Table
 from tyro.conf import Positional, arg
 
-from dgorl.cli.parsing import File, Folder, LogArgument
+from dgorl.cli.parsing import File, Folder, LogArgument, TopicMap
 from dgorl.cli.reading import bag_options, with_progress
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.configuration import load_members
@@ -29,6 +30,7 @@ from dgorl.io.text import json_line, printable
 from dgorl.logs import formats
 from dgorl.logs.bags.bag import Bag, open_bag
 from dgorl.logs.bags.guess import Guess, guess
+from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import map_text, uses
 from dgorl.logs.bags.read import apply_map
 from dgorl.logs.bags.robot_motion import Account, shows_flight
@@ -57,6 +59,8 @@ class Options:
     """Further ROS bags of the same recording, such as one bag per robot."""
     config: File = None
     """YAML file of settings whose `beacons` name the anchors of the log, as for `dgorl run`."""
+    map: TopicMap = None
+    """A topic map with which to read the bag, instead of the detected one."""
 
 
 @dataclass(frozen=True)
@@ -78,8 +82,9 @@ def main(options: Options) -> None:
     not_bags = [path for path in paths if formats.detect(path) is not formats.Format.BAG]
     if not not_bags:
         found = _bag(options)
-    elif options.write is not None:
-        raise DgorlError(f"{not_bags[0]}: this is not a ROS bag, so it needs no topic map; omit --write")
+    elif options.write is not None or options.map is not None:
+        option = "--topic-map" if options.write is None else "--write"
+        raise DgorlError(f"{not_bags[0]}: this is not a ROS bag, so it needs no topic map; omit {option}")
     else:
         log = formats.read(paths, config=options.config)
         found = _Contents(contents(log), log.notes, log.unread)
@@ -105,10 +110,15 @@ def main(options: Options) -> None:
 
 def _bag(options: Options) -> _Contents:
     """Count the messages of each topic of a bag, and detect which topics hold which measurements."""
+    given = None if options.map is None else read_map(options.map)
     with open_bag(options.log, options.msgs, options.more_logs) as bag:
-        guessed = guess(bag, load_members(options.config))
+        members = load_members(options.config)
+        if given is None:
+            guessed = guess(bag, members)
+        else:
+            guessed = Guess(dataclasses.replace(given, beacons={**given.beacons, **members.get("beacons", {})}), ())
         taken = uses(guessed.map, bag.topics)
-        is_export = is_exported_log(bag)
+        is_export = given is None and is_exported_log(bag)
         if is_export:
             guessed, taken = dataclasses.replace(guessed, open=(), passed_over={}), topic_uses(bag)
         series = {name: Series(name, topic.type, taken.get(name, "")) for name, topic in bag.topics.items()}
@@ -118,7 +128,7 @@ def _bag(options: Options) -> _Contents:
         notes = bag.notes
         if options.write is not None and is_export:
             notes = [*notes, NEEDS_NO_MAP]
-        elif options.write is not None and not guessed.open:
+        elif (options.write is not None or given is not None) and not guessed.open:
             guessed, inferences = _with_inferences(bag, guessed, options)
             notes = [*notes, *inferences]
         elif not is_export and not guessed.open:
@@ -141,6 +151,8 @@ def _with_inferences(bag: Bag, guessed: Guess, options: Options) -> tuple[Guess,
     try:
         log, inferred = apply_map(bag, guessed.map, Account(), reading)
     except LogError as error:
+        if options.map is not None:
+            raise
         return dataclasses.replace(guessed, open=(error.what,)), []
     faults = [f"{fault.what}; {fault.advice}." for fault in log.faults]
     return dataclasses.replace(guessed, map=inferred), [*log.notes, *faults]

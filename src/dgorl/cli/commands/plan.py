@@ -65,7 +65,7 @@ def main(options: Options) -> None:
         with gc_frozen(), show_progress("driving", SETUP_COUNT * count_updates(scenario), errors) as advance:
             plan = compare_setups(scenario, floor, advance)
         summary = plan.summarize()
-        conclusion = " ".join(describe_plan(plan, has_goals=bool(scenario.goals)))
+        conclusion = " ".join(describe_plan(plan))
         chosen = summary["setups"][plan.chosen]
         tables = [tabulate_contacts(chosen), tabulate_passages(chosen), tabulate_anchors(plan.chosen_anchors)]
         (folder / PLAN_FILE).write_text(json.dumps(summary, indent=2) + "\n", encoding="utf-8")

@@ -9,6 +9,7 @@ Examples:
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
@@ -93,11 +94,26 @@ def main(options: Options) -> None:
         lambda stamps: with_progress(stamps, len(stamps), errors, "simulating"),
     )
     write(prepare_for_format(log, TARGETS["dgorl"]), options.out, TARGETS["dgorl"])
-    count = sum(isinstance(m, Range) for m in log.measurements)
+    ranges = [m for m in log.measurements if isinstance(m, Range)]
+    count = len(ranges)
+    unreached = _find_unreached(log, equipped, ranges)
+    for name, what in unreached.items():
+        remedy = "Check that its position is in meters, and in the frame of the ground truth."
+        print_line(errors, f"Warning: {what} {name} is never within reach of another radio. {remedy}")
     if options.json:
-        print(json_line({"log": str(options.out), "robots": equipped, "ranges": count}))
+        print(
+            json_line({"log": str(options.out), "robots": equipped, "ranges": count, "out_of_reach": list(unreached)})
+        )
     else:
         print(printable(f"{options.out}: {counted(len(equipped), 'robot')}, {count} simulated ranges"))
+
+
+def _find_unreached(log: Log, equipped: Sequence[str], ranges: Sequence[Range]) -> dict[str, str]:
+    """Return the names of the radios without any range, each with the words that introduce it."""
+    anchors = [name for name, position in log.settings().beacons.items() if position is not None]
+    radios = dict.fromkeys(equipped, "the radio of") | dict.fromkeys(anchors, "the anchor")
+    linked = {name for each in ranges for name in (each.robot, each.peer)}
+    return {name: what for name, what in radios.items() if name not in linked}
 
 
 def _read_log(options: Options, errors: Console) -> Log:

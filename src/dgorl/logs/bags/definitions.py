@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import LogError
+from dgorl.io.input_files import read_text
 from dgorl.logs.bags.fields import MESSAGE, PLAIN
 from dgorl.logs.bags.message_types import (
     BULK_TYPES,
@@ -133,7 +134,7 @@ def _register(types: Typestore, file: Path, packages: Collection[str]) -> None:
         name = f"{package}/msg/{file.stem}"
         if name not in types.fielddefs:
             try:
-                text = file.read_text(encoding="utf-8")
+                text = read_text(file)
                 types.register({name: get_types_from_msg(text, name)[name]})
             except Exception as error:  # The parser raises several unrelated exception types.
                 cause = " ".join(str(error).split())

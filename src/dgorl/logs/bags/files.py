@@ -9,11 +9,12 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from dgorl.errors import DgorlError, LogError, MissingExtraError, pip_install
+from dgorl.io.input_files import read_text
 from dgorl.io.output_files import reporting_write_errors
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
 from dgorl.logs.bags.storage import mcap, ros1, sqlite
@@ -28,7 +29,7 @@ SEARCH_DEPTH = 3
 def is_bag(path: Path) -> bool:
     """Return whether a path is named like a bag file, or is a folder that contains such files."""
     if path.is_dir():
-        return (path / METADATA).exists() or next(_bag_files(path, SEARCH_DEPTH), None) is not None
+        return (path / METADATA).exists() or next(_bag_files(path, SEARCH_DEPTH, {}), None) is not None
     return SUFFIX.search(path.name) is not None
 
 
@@ -42,7 +43,7 @@ def open_files(paths: Sequence[Path], stack: ExitStack, unread: dict[str, str]) 
     for path in paths:
         if not path.exists():
             raise LogError(path, None, "no such file or folder")
-        files = list(_bag_files(path, SEARCH_DEPTH)) if path.is_dir() else [path]
+        files = list(_bag_files(path, SEARCH_DEPTH, unread)) if path.is_dir() else [path]
         if not files:
             raise LogError(path, None, "this folder contains no .bag, .db3 or .mcap file")
         found |= {file.resolve(): file for file in files}
@@ -86,16 +87,21 @@ def reporting_damage(path: Path) -> Iterator[None]:
         raise LogError(path, None, f"cannot be read as a ROS bag because it is damaged: {cause}") from error
 
 
-def _bag_files(folder: Path, depth: int) -> Iterator[Path]:
-    """Yield the bag files in a folder and its subfolders. A rosbag2 folder has no further bags below it."""
-    with suppress(PermissionError):
+def _bag_files(folder: Path, depth: int, unread: dict[str, str]) -> Iterator[Path]:
+    """Yield the bag files in a folder and its subfolders. A rosbag2 folder has no further bags below it.
+
+    A folder that must not be read may hold a robot's bags, so it is added to ``unread``.
+    """
+    try:
         # Hidden files include the `._name.bag` companions that macOS writes to memory cards.
         entries = sorted(entry for entry in folder.iterdir() if not entry.name.startswith("."))
         files = [entry for entry in entries if SUFFIX.search(entry.name) and not entry.is_dir()]
         yield from files
         if depth and not (files and (folder / METADATA).exists()):
             for entry in filter(Path.is_dir, entries):
-                yield from _bag_files(entry, depth - 1)
+                yield from _bag_files(entry, depth - 1, unread)
+    except PermissionError as error:
+        unread[str(folder)] = f"this folder cannot be read: {error.strerror}"
 
 
 def _without_backups(files: list[Path]) -> list[Path]:
@@ -109,15 +115,15 @@ def _without_backups(files: list[Path]) -> list[Path]:
 def _missing_files(folder: Path, *, is_folder_given: bool, given: Sequence[Path]) -> dict[str, str]:
     """Return the parts of a split recording that ``metadata.yaml`` lists but that will not be read."""
     try:
-        text = (folder / METADATA).read_text(encoding="utf-8", errors="replace")
-    except OSError:
+        text = read_text(folder / METADATA)
+    except (OSError, LogError):
         return {}
     listed = {folder / name for name in re.findall(r"([^\s/\"'\[,]+\.(?:db3|mcap)(?:\.zstd)?)[\"']?\s*$", text, re.M)}
     if not is_folder_given:
         others = [file for file in sorted(listed) if file.exists() and file not in given]
         reason = "this is another part of the same recording; give the folder to read all parts"
         return dict.fromkeys(map(str, others), reason) if listed & set(given) else {}
-    if len(_without_backups(list(_bag_files(folder, 0)))) >= len(listed):  # Files may have been renamed.
+    if len(_without_backups(list(_bag_files(folder, 0, {})))) >= len(listed):  # Files may have been renamed.
         return {}
     return {str(file): f"{METADATA} lists this file, but it is missing" for file in sorted(listed) if not file.exists()}
 

@@ -112,6 +112,19 @@ def test_missing_and_unreadable_parts_are_reported(tmp_path: Path) -> None:
     assert "the file is empty" in reasons
 
 
+def test_a_folder_that_must_not_be_read_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def list_unless_locked(folder: Path) -> object:
+        if folder.name == "ugv2":
+            raise PermissionError(13, "Permission denied")
+        return iterdir(folder)
+
+    write_file(tmp_path / "hall.mcap", odometry(["ugv1"]))
+    (tmp_path / "ugv2").mkdir()
+    iterdir = Path.iterdir
+    monkeypatch.setattr(Path, "iterdir", list_unless_locked)  # Modes do not restrain a test that runs as root.
+    assert formats.read(tmp_path).unread[str(tmp_path / "ugv2")] == "this folder cannot be read: Permission denied"
+
+
 def write_mcap(path: Path, **options: object) -> bytes:
     """Write odometry with the reference library, beside a camera and a JSON topic that must never be decoded."""
     with path.open("wb") as file:
