@@ -24,8 +24,8 @@ class ClosePeerTuning:
     """This much is to be left between the two bodies."""
     range_delay_s: float = 0.35
     """The bounds on a distance rest on several ranges, so their middle is about this old."""
-    deceleration: float = 1.0
-    """A base brakes with at least this many m/s²."""
+    acceleration: float = 1.0
+    """A base starts and brakes with about this many m/s²."""
     first_stop_s: float = 4.0
     """A peer that only passes has left after this time."""
     last_stop_s: float = 12.0
@@ -96,7 +96,8 @@ class ClosePeers:
     def _take_range(self, name: str, bounds: tuple[float, float], now: float, speed: float) -> None:
         harmless_speed = self._settings.harmless_speed
         _, farthest_m = bounds
-        first = _Encounter(max(speed, harmless_speed), farthest_m, now, now + _TUNING.first_stop_s)
+        starting_speed = _TUNING.acceleration * self._settings.configuration.period  # It may set off at any time.
+        first = _Encounter(max(speed, starting_speed, harmless_speed), farthest_m, now, now + _TUNING.first_stop_s)
         encounter = self._encounters.get(name, first)
         if not self._is_within_reach(bounds, encounter.speed):
             return
@@ -113,7 +114,7 @@ class ClosePeers:
         """Return whether a robot at this speed in m/s must brake now for a peer straight ahead."""
         settings = self._settings
         reaction_m = speed * (settings.configuration.period + _TUNING.range_delay_s)
-        braking_m = speed**2 / (2 * _TUNING.deceleration)
+        braking_m = speed**2 / (2 * _TUNING.acceleration)
         reach_m = settings.robot_radius + settings.peer_radius + _TUNING.gap_m + reaction_m + braking_m
         nearest_m, farthest_m = bounds
         # The lower bound is cut off at zero, which moves the middle outward.

@@ -55,6 +55,10 @@ def test_the_distance_follows_from_the_radii_and_the_speed(changes: dict, speed:
     assert Robot(replace(DEFAULTS, **changes)).update(1.5, speed).may_drive != stops
 
 
+def test_a_standing_robot_does_not_set_off_toward_a_peer_that_it_would_reach_before_the_next_stop() -> None:
+    assert not Robot().update(0.9, 0.0).may_drive
+
+
 def test_an_anchor_stops_nobody() -> None:
     assert Robot(PermitSettings(Configuration(beacons={"r2": (1.0, 2.0)}))).update(0.5, 0.5).may_drive
 
