@@ -35,6 +35,12 @@ def test_the_line_for_the_team_file_is_printed(dgorl: Dgorl, tmp_path: Path) -> 
     assert first.stdout == shown.stdout
 
 
+def test_a_watchers_key_goes_into_its_own_section(dgorl: Dgorl, tmp_path: Path) -> None:
+    done = dgorl("keys", "--watcher", "laptop", cwd=tmp_path)
+    assert f"`watchers:` in team.yaml:\n  laptop: {{key: {load_key(tmp_path / 'laptop.key').public}}}" in done.stdout
+    assert "either --robot NAME or --watcher NAME" in error_line(dgorl("keys", cwd=tmp_path))
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["a/b", "", "../r1"])
 def test_invalid_robot_names_are_refused(dgorl: Dgorl, tmp_path: Path, name: str) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import dgorl
+from dgorl import _core
 
 pytestmark = pytest.mark.long
 
@@ -101,6 +102,7 @@ def patched_package(folder: Path) -> Path:
     package = folder / "dgorl"
     # The bytecode saves compiling the unchanged modules. Other processes may be writing temporary files beside it.
     shutil.copytree(Path(dgorl.__file__).parent, package, ignore=shutil.ignore_patterns("*.pyc.*"))
+    shutil.copy(_core.__file__, package)  # An editable install keeps the compiled core elsewhere.
     for name, changes in CHANGES.items():
         text = (package / name).read_text(encoding="utf-8")
         for before, after in changes:
