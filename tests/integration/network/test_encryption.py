@@ -64,13 +64,19 @@ def site(tmp_path: Path) -> Iterator[Site]:
 def section_of(kind: str) -> dict[str, object]:
     if kind == "multicast":
         return {"interface": "127.0.0.1", "group": f"224.0.0.225:{free_port(socket.SOCK_DGRAM)}"}
+    if kind == "IPv6":
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            pytest.skip("this machine has no IPv6")
+        return {"addresses": {robot: f"tcp/[::1]:{free_port()}" for robot in ROBOTS}}
     if kind == "host name":
         return {"addresses": {robot: f"tcp/localhost:{free_port()}" for robot in ROBOTS}}
     return {"addresses": addresses(*ROBOTS, protocol=kind)}
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("kind", ["tcp", "udp", "host name", "multicast"])
+@pytest.mark.parametrize("kind", ["tcp", "udp", "host name", "IPv6", "multicast"])
 def test_only_the_keys_of_the_team_file_receive_anything(site: Site, kind: str) -> None:
     team = site.read(transport=section_of(kind))
     robots = site.join_robots(team)

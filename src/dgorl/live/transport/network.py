@@ -27,6 +27,7 @@ ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"
 ANY_PORT = "tcp/0.0.0.0:0"
 LOOPBACK_PORT = "tcp/127.0.0.1:0"
 _LOOPBACK = re.compile(r"\w+/(127\.|localhost:|\[::1\])")
+_IPV6_HOST = re.compile(r"/\[([^]]+)]")
 ROUTER_PATIENCE_MS = 5000
 ENCRYPTED_PROTOCOLS = {"tcp": "tls", "tls": "tls", "udp": "quic", "quic": "quic"}
 """The protocol that an encrypted link uses for each protocol that an endpoint may name."""
@@ -183,8 +184,10 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
         "transport/link/rx/max_message_size": 2**20,
     }
     if network.encrypt or network.tls is not None:
-        for side in ("listen", "connect"):
-            settings[f"{side}/endpoints"] = [_encrypted(endpoint) for endpoint in settings[f"{side}/endpoints"]]
+        settings["listen/endpoints"] = [_encrypted(each) for each in settings["listen/endpoints"]]
+        # Zenoh takes the host for the TLS server's name, which is invalid with the brackets of an IPv6 address.
+        targets = settings["connect/endpoints"]
+        settings["connect/endpoints"] = [_IPV6_HOST.sub(r"/\1", _encrypted(each)) for each in targets]
         protocols = {_encrypted(each).partition("/")[0] for each in (*network.addresses.values(), *network.connect)}
         # Otherwise Zenoh would also connect over plain TCP to any peer that scouting or gossip announces.
         settings["transport/link/protocols"] = sorted({"tls", *protocols})
