@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import json
+import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,7 +13,7 @@ from dgorl.live.fleet.fleet import Fleet
 from dgorl.live.fleet.results import check, reports_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, peers_of
-from dgorl.live.transport.zenoh import open_session
+from dgorl.live.transport.zenoh import BURST, RATE, open_session
 from dgorl.measurements import start_priors
 from dgorl.protocol.bundles.keys import load_key
 from dgorl.protocol.journal.recompute import recompute
@@ -36,11 +36,6 @@ def rejections(report: Report) -> Counter[str]:
 def prepare_unencrypted(fleet: Fleet) -> None:
     """Prepare a team whose links anybody can use, so that only the signatures protect it."""
     prepare(fleet, addresses=addresses(*fleet.log.robots), encrypt=False)
-
-
-def peak_memory_mb(fleet, robot):
-    exit_record = json.loads(fleet.messages(robot).read_text().splitlines()[-1])
-    return exit_record["peak_rss_mb"]
 
 
 def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Path) -> None:
@@ -84,17 +79,12 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
 
 @pytest.mark.slow
 def test_agents_survive_a_flood(tmp_path: Path) -> None:
-    """Updates continue, memory stays bounded, and afterwards all agents have all data."""
-    quiet = simulated(tmp_path / "quiet", seconds=9.0, settle=10.0)  # extra time for a busy machine
-    prepare_unencrypted(quiet)
-    with agents(quiet) as processes:
-        for _ in play(quiet, processes):
-            pass
-
-    fleet = simulated(tmp_path / "flooded", seconds=9.0, settle=10.0)
+    """Updates continue, the rate limit bounds the queued messages, and afterwards all agents have all data."""
+    fleet = simulated(tmp_path, seconds=9.0, settle=10.0)  # extra time for a busy machine
     prepare_unencrypted(fleet)
     victim, *others = reversed(fleet.log.robots)
     recorded = load_key(fleet.folder / f"{victim}.key")
+    started = time.monotonic()
     with agents(fleet) as processes, ThreadPoolExecutor(1) as pool:
         intruder = Intruder(TeamFile.read(fleet.folder / "team.yaml"), victim, recorded)
         try:
@@ -106,17 +96,18 @@ def test_agents_survive_a_flood(tmp_path: Path) -> None:
             sent = flood.result()
         finally:
             intruder.close()
+    elapsed = time.monotonic() - started
 
     reports = reports_of(fleet)
     expected_updates = (fleet.last - fleet.first) / fleet.configuration.period
+    most_queued = (len(fleet.log.robots) - 1) * (BURST + RATE * elapsed)
     for robot in others:
         rejected = rejections(reports[robot][-1])
         assert rejected.keys() <= {"too fast", "malformed", "bad signature"}
         assert 1000 < sum(rejected.values()) < sent, "the sender's connection dropped the remaining messages"
         assert rejected["too fast"] > 0.9 * sum(rejected.values())
         assert len(reports[robot]) > expected_updates / 2
-        # A flood adds up to 5.3 MB, whether it lasts 5 s or 40 s. The payloads of this one have 8 MB.
-        assert peak_memory_mb(fleet, robot) < peak_memory_mb(quiet, robot) + 7.0
+        assert reports[robot][-1].traffic.received_messages <= most_queued
     result = check(fleet, reports)
     assert (result.robots, result.data, result.estimates) == (fleet.log.robots, True, True), result.differences
 
