@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import signal
+import socket
 import sys
 import time
 from collections.abc import Callable
@@ -175,3 +176,36 @@ def test_peers_discard_the_future_data_of_a_clock_that_was_set_back(tmp_path: Pa
     for report in bench.reports.values():
         assert f"r2:{right:016x}" in report.data
         assert f"r2:{wrong:016x}" not in report.data
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("settings", [{}, {"window": 10}], ids=["same settings", "new session"])
+def test_a_reload_during_a_stuck_handshake_rejoins_the_network(running: Running, settings: dict[str, int]) -> None:
+    """A peer that does not encrypt leaves a TLS handshake unanswered, and the closing session then keeps its port."""
+    own, peer = make_key(running.folder / "r1.key"), generate()
+    robots = {"r0": {"key": peer.public}, "r1": {"key": own.public}}  # A robot dials those before it.
+    peer_port = free_port()
+    addresses = {"r0": f"tcp/127.0.0.1:{peer_port}", "r1": f"tcp/127.0.0.1:{free_port()}"}
+
+    def write_team(*, encrypt: bool, **changed: int) -> TeamFile:
+        transport = {"addresses": addresses, "encrypt": encrypt}
+        team = {"team": "lab", "period": 0.05, "robots": robots, "transport": transport, **changed}
+        (running.folder / "team.yaml").write_text(json.dumps(team))
+        return TeamFile.read(running.folder / "team.yaml")
+
+    def script() -> None:
+        with socket.create_server(("127.0.0.1", peer_port)) as silent:
+            silent.settimeout(60.0)
+            with silent.accept()[0]:
+                plain = write_team(encrypt=False, **settings)
+                os.kill(os.getpid(), signal.SIGHUP)
+                running.wait(lambda: running.events("the team file was"))
+                assert not running.events("the team file was not reloaded")
+                running.wait(lambda: len(running.events("joined")) == 1 + len(settings))
+        transport = make_transport("lab", "r0", plain.network_for(peer), time.time, running.folder, ("r0", "r1"))
+        transport.join()
+        with closing(transport):
+            running.wait(transport.present)
+
+    write_team(encrypt=True)
+    running.play(script, key=running.folder / "r1.key")

@@ -58,7 +58,7 @@ SHORTEST_POLL_INTERVAL_S = 0.002
 """The shortest polling interval in seconds, which applies when ``dgorl fleet`` plays a log faster than real time."""
 
 INTERFACE_CHECK_S = 1.0
-"""The interval at which the addresses of the network interfaces are checked, in seconds."""
+"""The interval at which the interfaces' addresses are checked and a failed join is repeated, in seconds."""
 
 DISK_RETRY_S = 2.0
 """The interval at which a full disk is tried again, in seconds."""
@@ -132,6 +132,7 @@ class _Process:
         self.needs_exec = False
         """Whether the program must be executed again, because Zenoh cannot use a new network address otherwise."""
         self._needs_new_session = self._are_inputs_open = False
+        self._may_retry_join = self._has_join_failed = False
         self._clock_step = -inf, 0.0
         self._retired_epochs: set[int] = set()
         self._predictions = PredictionPublisher(setup.predict_rate, self.now, self._publish_prediction)
@@ -159,7 +160,8 @@ class _Process:
         try:
             if self.stop.received:  # The clock may still be behind the journal.
                 return
-            self._connect(setup.team, self._signer)
+            # Only the first session must join at once. A later one may have to wait for its predecessor's port.
+            self._connect(setup.team, self._signer, may_retry=self._are_inputs_open)
             try:
                 self._open_inputs()
                 agent = self._agent(journal)
@@ -301,7 +303,7 @@ class _Process:
                     self._predictions.is_overloaded = report.overloaded
                     self._publish_report(report)
                 self.event_log.check(agent)
-                if self.interfaces.watched and time.monotonic() >= self._network_at:
+                if (self.interfaces.watched or self._has_join_failed) and time.monotonic() >= self._network_at:
                     self._check_interfaces(self.network)
                 time.sleep(min(poll_s, max(schedule.next_work - self.now(), 0.0) / self.rate))
         self._take_lines(agent)
@@ -387,13 +389,15 @@ class _Process:
     def _reconnect(self, agent: Agent, team: TeamFile, signer: Signer) -> None:
         """Replace the transport by the one that ``team`` configures. That ends the links of keys that it lacks.
 
-        If connecting fails, the previous transport is restored and DgorlError is raised.
+        If connecting fails, the previous transport is restored and DgorlError is raised. But a transport that is still
+        closing may hold the port, so the new one is then kept, and tries to join until it succeeds.
         """
         self.transport.close()
+        may_hold_port = self._has_join_failed or getattr(self.network, "is_closing", False)
         try:
-            self._connect(team, signer)
+            self._connect(team, signer, may_retry=may_hold_port)
         except DgorlError:
-            self._connect(self.setup.team, self._signer)
+            self._connect(self.setup.team, self._signer, may_retry=True)
             raise
         finally:
             agent.transport = self.transport
@@ -425,8 +429,10 @@ class _Process:
             log.info("no more measurements on stdin")
         return lines
 
-    def _connect(self, team: TeamFile, signer: Signer) -> None:
+    def _connect(self, team: TeamFile, signer: Signer, *, may_retry: bool) -> None:
+        """Create the transport and join. With ``may_retry``, a failure to join is logged instead of raised."""
         setup = self.setup
+        self._may_retry_join, self._has_join_failed = may_retry, False
         section = team.network_for(signer)
         self.network = make_transport(team.team, setup.robot, section, self.now, team.path.parent, team.roster.robots)
         self.interfaces, self._group = Interfaces(team.transport), team.transport.group
@@ -445,10 +451,26 @@ class _Process:
             case Advice.WAIT:
                 log.warning("no network: no interface has an address; the team is out of reach")
             case Advice.JOIN:
-                network.join()
+                self._join(network)
+            case None if self._has_join_failed:
+                self._join(network)
             case Advice.BEGIN_ANEW:
                 log.warning("an interface has a new address: the agent restarts in order to use it")
                 self.needs_exec = True
+
+    def _join(self, network: NetworkTransport) -> None:
+        try:
+            network.join()
+        except DgorlError as error:
+            if not self._may_retry_join:
+                raise
+            self._has_join_failed = True
+            what = "the network cannot be opened yet: the agent tries again every second"
+            log.warning(what, extra={"fields": {"why": str(error)}})
+            return
+        if self._has_join_failed:
+            self._has_join_failed = False
+            log.info("the network is open again")
 
 
 def agent_class(team: TeamFile) -> type[Agent]:

@@ -86,7 +86,7 @@ class NetworkTransport(Transport, Protocol):
     def join(self) -> None:
         """Join the network.
 
-        Call this once, because nothing is sent or received before. Raises DgorlError on failure.
+        Nothing is sent or received before. Raises DgorlError on failure, and may only then be called again.
         """
 
 

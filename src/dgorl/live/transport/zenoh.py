@@ -103,11 +103,12 @@ class ZenohTransport:
         self._team, self._own = team, f"dgorl/{team}/{robot}"
         self._publishers: dict[str, zenoh.Publisher] = {}
         self._session: zenoh.Session | None = None
+        self._closing: Thread | None = None
 
     def join(self) -> None:
         """Join the network.
 
-        Call this once, because nothing is sent or received before. Raises NetworkError on failure.
+        Nothing is sent or received before. Raises NetworkError on failure, and may only then be called again.
         """
         try:
             self._session = open_session(self._settings)
@@ -189,9 +190,14 @@ class ZenohTransport:
         if self._session is not None and not self._session.is_closed():
             self._publishers = {}
             # Closing over broken links blocks for 10 s and then fails. The peers detect our absence by a timeout.
-            closing = Thread(target=_close, args=(self._session,), daemon=True)
-            closing.start()
-            closing.join(CLOSE_TIMEOUT_S)
+            self._closing = Thread(target=_close, args=(self._session,), daemon=True)
+            self._closing.start()
+            self._closing.join(CLOSE_TIMEOUT_S)
+
+    @property
+    def is_closing(self) -> bool:
+        """Whether the session is still closing in the background, so that it may still hold its port."""
+        return self._closing is not None and self._closing.is_alive()
 
     def _publisher(self, session: zenoh.Session, key: str) -> zenoh.Publisher:
         return session.declare_publisher(
