@@ -10,6 +10,7 @@ import signal
 from types import FrameType
 
 from dgorl.cli.signals import report_interrupt
+from dgorl.runtime.abandoned import exit_if_any_runs
 
 
 def start() -> int:
@@ -26,9 +27,11 @@ def start() -> int:
 
         if handles_sigint:
             signal.signal(signal.SIGINT, signal.default_int_handler)
-        return main()
+        code = main()
     except KeyboardInterrupt:  # The signal came just before or after `main` had its own handlers.
-        return report_interrupt()
+        code = report_interrupt()
+    exit_if_any_runs(code)
+    return code
 
 
 def _exit_at_once(number: int, frame: FrameType | None) -> None:

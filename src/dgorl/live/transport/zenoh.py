@@ -34,6 +34,7 @@ from dgorl.live.transport.transport import (
     Traffic,
 )
 from dgorl.measurements import valid_agent_name
+from dgorl.runtime.abandoned import abandon
 
 QUEUE = 4096
 """The largest number of messages that are kept between polls. Further ones are dropped and counted."""
@@ -191,6 +192,7 @@ class ZenohTransport:
             self._publishers = {}
             # Closing over broken links blocks for 10 s and then fails. The peers detect our absence by a timeout.
             self._closing = Thread(target=_close, args=(self._session,), daemon=True)
+            abandon(self._closing)
             self._closing.start()
             self._closing.join(CLOSE_TIMEOUT_S)
 
