@@ -54,6 +54,7 @@ class Code(StrEnum):
     ANTENNA_DIFFERS = auto()
     FRAME_MISMATCH = auto()
     TRANSFORM_CONFLICT = auto()
+    CLOCK_SKEWED = auto()
 
     # These concern a whole log or run.
     LOG_UNREADABLE = auto()

@@ -7,12 +7,14 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cache
+from itertools import starmap
 from math import inf
 
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, build_context
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Fix, Measurement, Movement, Odometry, Range, YawRate, known_at
+from dgorl.sensing.clock_skew import correct_clock, find_clock_skews, skewed_clock
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import find_fixes_in_degrees
@@ -53,6 +55,9 @@ def with_checked_sensors(
         names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
         settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}
         faults += mirrored
+    if Range in present and not configuration.corrections and (skews := find_clock_skews(kept)):
+        settings["corrections"] = list(starmap(correct_clock, skews.items()))
+        faults += (skewed_clock(robot, skew, known_at(kept[0])) for robot, skew in skews.items())
     checked = replace(
         log, measurements=tuple(kept), skipped=dict(skipped), configuration=settings, faults=tuple(faults)
     )
