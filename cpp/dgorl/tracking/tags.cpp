@@ -102,7 +102,7 @@ bool lacks_odometry(const Track& track, const Component& component, const Radio&
 TagMode last_state(const Track& track, const Component& component, int member) {
   const Mixture& mixture = track.mixture;
   const double reached = mixture.members[member].stamp;
-  const Poses poses = mix(poses_at(mixture, component, -INFINITY, true), mixture.shares());
+  const Poses poses = mix(poses_at(Pool(mixture), component, -INFINITY, true), mixture.shares());
   const Pose pose(&poses.mean[x_state(member)]);
   const Vector2 velocity = pose.rotate(component.members[member].segment->twist_at(reached).head<2>());
   return {1.0, pose.position(), velocity, poses.covariance.block<2, 2>(x_state(member), x_state(member))};
