@@ -160,9 +160,9 @@ def _measure_links(optimum: Optima, ends: NDArray[np.int64]) -> tuple[Array, Arr
     """Return the lengths (m,) of the links between some ``ends`` (m, 2), and their variances."""
     poses = optimum.relative[0]
     jacobian = np.zeros((len(ends), len(poses), 3))
+    lengths = np.linalg.norm(poses[ends[:, 0], :2] - poses[ends[:, 1], :2], axis=1)
     for near, far in (ends.T, ends.T[::-1]):
         seen = se2.between(poses[near], poses[far])[:, :2]
-        lengths = np.linalg.norm(seen, axis=1)
         jacobian[np.arange(len(ends)), near, :2] = -seen / np.maximum(lengths, MINIMUM_DISTANCE)[:, None]
     rows = jacobian.reshape(len(ends), -1)
     return lengths, np.einsum("mi,ij,mj->m", rows, optimum.covariance[0], rows)
