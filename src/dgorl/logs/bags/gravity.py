@@ -12,7 +12,7 @@ DIRECTION_SAMPLES = 200
 WINDOW_S = 2.0
 STEADY_RAD = 0.05
 TILTED_RAD = 0.1
-"""The direction starts anew if the means of two successive windows agree, and differ from it by this much.
+"""The direction starts again if the means of two successive windows agree, and differ from it by this much.
 
 A robot may have booted on its side. Its own acceleration is rarely that strong for so long.
 """
