@@ -13,8 +13,8 @@ constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {
 constexpr std::size_t kLeastBudget = 2;
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
-// Among more pairs, the offsets of clear links average out, and their states would be costly.
-constexpr int kMaxPairsWithLinkOffsets = 28;
+// Among more members, the offsets of clear links average out, and their states would be costly.
+constexpr int kMaxMembersWithLinkOffsets = 8;
 constexpr double kSamePosition = 1e-3;  // Positions that differ by this variance [m^2] count as equal.
 // The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
 // robot without odometry for kStale seconds is left behind.
@@ -30,12 +30,6 @@ constexpr double kForgottenFix =
 int count_robots(const Mixture& mixture) {
   return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
                                         [](const TrackedMember& member) { return !member.is_beacon; }));
-}
-
-// Returns how many pairs of members have a robot, and so can have a link.
-int count_pairs(const Mixture& mixture) {
-  const int robots = count_robots(mixture);
-  return robots * (robots - 1) / 2 + robots * (mixture.size() - robots);
 }
 
 // Marks the largest group of members that measurements since a time [s] connect, or all if there are none.
@@ -196,7 +190,7 @@ int Mixture::find_link(const LinkKey& key) {
   links.push_back({key, has_state ? best().gaussian.size() : kNoState});
   const double offset = has_state ? model->sources[source].link_offset : 0.0;
   const bool has_obstacles = has_state && model->sources[source].site;
-  const bool has_offset = has_obstacles || (offset > 0.0 && count_pairs(*this) <= kMaxPairsWithLinkOffsets);
+  const bool has_offset = has_obstacles || (offset > 0.0 && size() <= kMaxMembersWithLinkOffsets);
   for (Hypothesis& h : hypotheses) {
     h.links.emplace_back();
     if (has_state) h.gaussian.append(kNoState, 0.0, 0.0);
@@ -221,10 +215,10 @@ Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
   return {position.x(), position.y(), wrap(heading - world.theta)};
 }
 
-double Mixture::planar_distance(const Hypothesis& one, const Hypothesis& other, int count) const {
+double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
   const Gaussian& g = one.gaussian;
   double most = 0.0;
-  for (int k = 0; k < count && most < kDistinct; ++k) {
+  for (int k = 0; k < size() && most < kDistinct; ++k) {
     const int x = x_state(k);
     const int y = y_state(k);
     const int heading = heading_state(k);
@@ -235,12 +229,6 @@ double Mixture::planar_distance(const Hypothesis& one, const Hypothesis& other, 
         {most, (c * d.x() * d.x() - 2.0 * b * d.x() * d.y() + a * d.y() * d.y()) / (a * c - b * b),
          square(wrap(other.gaussian[heading] - g[heading])) / (g.covariance(heading, heading) + 1e-9)});
   }
-  return most;
-}
-
-double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
-  const Gaussian& g = one.gaussian;
-  double most = planar_distance(one, other, size());
   // Only differences in height are observable, so each offset is compared with the next.
   for (std::size_t k = 0; k < height_states.size() && most < kDistinct; ++k) {
     const int own = height_states[k];
@@ -253,17 +241,16 @@ double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) co
   return most;
 }
 
-void Mixture::to_shape_frame(const Mixture& leader) {
+void Mixture::to_shape_frame() {
   const ShapeFit fit(*this);
-  const Hypothesis& reference = leader.best();
-  const Vector2 center = fit.center(reference);
-  Vector2 step = leader.anchor - anchor;
-  if (has_world && &leader == this) step = best().pose(size()).unrotate(center - best().position(size()));
+  const Vector2 center = fit.center(best());
+  const Vector2 step =
+      has_world ? best().pose(size()).unrotate(center - best().position(size())) : Vector2(0, 0);
   anchor += step;
   std::vector<LinearForm> rows(count_states(poses()));
   for (Hypothesis& h : hypotheses) {
-    // Hypotheses can be compared only in a common frame, which is that of the leader's best one.
-    const Pose turn(center.x(), center.y(), &h == &reference ? 0.0 : fit.angle(h, reference));
+    // Hypotheses can be compared only in a common frame, which is that of the best one.
+    const Pose turn(center.x(), center.y(), &h == &best() ? 0.0 : fit.angle(h, best()));
     const Vector2 middle = fit.center(h);
     for (int k = 0; k < poses(); ++k) {
       const int x = x_state(k);

@@ -314,14 +314,10 @@ struct Mixture {
   // Returns the largest squared Mahalanobis distance between two hypotheses in one member's position,
   // heading or height.
   double pose_distance(const Hypothesis& one, const Hypothesis& other) const;
-  // Returns the same for the first `count` poses, without the heights. The hypotheses may be those of
-  // replicas.
-  double planar_distance(const Hypothesis& one, const Hypothesis& other, int count) const;
 
   // Removes the rigid motion that best fits the errors of the positions from each covariance. Ranges then
-  // depend only on states with small errors, and all that is hard to observe is in the headings. All
-  // hypotheses get the frame of the `leader`, which is this mixture or one that has just done the same.
-  void to_shape_frame(const Mixture& leader);
+  // depend only on states with small errors, and all that is hard to observe is in the headings.
+  void to_shape_frame();
   // A larger team with faster robots and shorter ranges gives the same measurements. That direction of the
   // state depends on the positions, so each correction of them would invent information on it, and the scale
   // would drift without bound. Between these two calls, a corrected position therefore counts as its old

@@ -57,7 +57,7 @@ OwnPart own_part(const Mixture& mixture, const Hypothesis& h, int parameter) {
   const ParameterPrior& prior = h.prior_of(model);
   LinearForm form;
   form.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(model.parent), -prior.weight);
-  const double mean = h.gaussian.value(mixture.state_of(parameter)) - prior.mean -
+  const double mean = h.gaussian.value(mixture.state_of(parameter)) -
                       prior.weight * h.gaussian.value(mixture.state_of(model.parent));
   const double variance = h.gaussian.variance(form);
   const double surplus = (square(mean) + variance) / prior.variance - 1.0;

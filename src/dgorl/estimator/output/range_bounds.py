@@ -59,9 +59,7 @@ class RecentRanges:
             return self._calibration.value(pair.name, *pair.robots)
         learned = self._view.sensors.learned
         known = [learned[name].estimate for name in pair.robots if name in learned]
-        if not known or self._view.sensors.wide_offsets:
-            return float(self._view.sensors.wide_offsets.of_pairs([pair.robots])[0])
-        shared = known[0].value(OFFSET.name)  # A radio that is not known is like the others.
+        shared = known[0].value(OFFSET.name) if known else 0.0  # A radio that is not known is like the others.
         return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
 
 
