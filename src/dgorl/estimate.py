@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from dgorl.drive_permit import Permit
 from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
 from dgorl.runtime.backports import StrEnum
 from dgorl.runtime.deferred import Deferring, changed, deferrable
@@ -263,6 +264,24 @@ NO_DATA_ESTIMATE = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, NO_DATA, 
 """The estimate that is reported for a team member from which no data has been received."""
 
 
+class FreshData(NamedTuple):
+    """The newest measurements that concern one robot. They need no pose, and no outlier test has seen them."""
+
+    ranges: tuple[tuple[float, float], ...] = ()
+    """Its last ranges to the ego, the oldest first, each as its age in seconds and a horizontal distance in meters."""
+    lever_arm: float = 0.0
+    """The distance between the robots' centers may differ from that between their antennas by this many meters."""
+    twist: tuple[float, float, float] | None = None
+    """Its velocity (vx, vy, omega) in its own frame according to its odometry, or None without odometry."""
+    twist_age: float = 0.0
+    """The seconds since that odometry."""
+
+    def aged(self, elapsed: float) -> FreshData:
+        """Return the same data ``elapsed`` seconds later."""
+        ranges = tuple((age + elapsed, distance) for age, distance in self.ranges)
+        return FreshData(ranges, self.lever_arm, self.twist, self.twist_age + elapsed)
+
+
 @dataclass(frozen=True)
 class Edge:
     """A measurement between two robots, with its residual in standard deviations and its robust weight from 0 to 1.
@@ -481,7 +500,7 @@ class WorldVerdict(Deferring):
 
 
 @restorable
-@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position", "world_verdict")
+@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position", "world_verdict", "fresh")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -521,6 +540,12 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """
     world_verdict: WorldVerdict | None = None
     """The verdict on this robot's world pose. It is None without a world frame, in predictions and after smoothing."""
+    fresh: Mapping[str, FreshData] = field(default_factory=dict, repr=False, compare=False)
+    """The newest measurements of this robot and of each peer that it ranges to, except beacons."""
+    permit: Permit | None = None
+    """Whether this robot may drive, and how fast. It is None in the estimates of a ``Localizer``."""
+    age: float = 0.0
+    """The seconds that had passed since ``stamp`` when a ``Client`` returned this estimate."""
     __eq__ = same
 
     def __post_init__(self) -> None:
@@ -566,12 +591,22 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         return changed(self, peers={**self.peers, **unheard}) if unheard else self
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the estimate as data that JSON can hold, without the graph.
+        """Return the estimate as data that JSON can hold, without the graph. ``dgorl.read_estimate`` reads it back.
 
-        Covariances are lists of xx, xy, xt, yy, yt and tt. An infinite age becomes None.
+        It has the keys of an agent's line. Covariances are lists of xx, xy, xt, yy, yt and tt, and an infinite age
+        becomes None.
         """
         told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers", "faults")
-        own = ("team_pose", "team_frame_status", "stalled", "world_position", "world_verdict")
+        own = (
+            "team_pose",
+            "team_frame_status",
+            "stalled",
+            "world_position",
+            "world_verdict",
+            "twist",
+            "fresh",
+            "permit",
+        )
         return {name: _plain(getattr(self, name)) for name in (*told, *own)}
 
 
@@ -602,8 +637,8 @@ def _plain(value: Any) -> Any:
         told = {f.name: _plain(getattr(value, f.name)) for f in fields(value) if f.name != omitted}
         told |= polar_of(value)._asdict() if isinstance(value, PeerEstimate) else {}
         return {name: item for name, item in told.items() if item is not None or name not in ("z", "z_sigma")}
-    if isinstance(value, Maneuver):
-        return value._asdict()
+    if isinstance(value, Maneuver | FreshData):
+        return _plain(value._asdict())
     if isinstance(value, Mapping):
         return {str(key): _plain(item) for key, item in value.items()}
     if isinstance(value, tuple):

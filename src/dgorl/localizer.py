@@ -22,8 +22,9 @@ import numpy as np
 
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
-from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
+from dgorl.estimate import Estimate, FreshData, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
+from dgorl.estimator.output.fresh_data import FreshDataReader
 from dgorl.estimator.output.heights import Heights, with_own_height
 from dgorl.estimator.output.lost_reference import Failovers
 from dgorl.estimator.output.prediction import Predictor
@@ -358,8 +359,10 @@ class Team:
         stalled = [name for name, peer in estimate.peers.items() if peer.stalled]
         if estimate.stalled:
             stalled.append(estimate.robot)
-        reckoning = DeadReckoning(view, sensors, estimate.stamp, recent or self._recent, offsets, stalled)
-        return Predictor(estimate, self.configuration, reckoning)
+        recent = recent or self._recent
+        reckoning = DeadReckoning(view, sensors, estimate.stamp, recent, offsets, stalled)
+        fresh_data = FreshDataReader(self.configuration, sensors, recent, offsets)
+        return Predictor(estimate, self.configuration, reckoning, fresh_data)
 
     def _among(self, members: frozenset[str] | None) -> MeasurementView:
         """Return the measurements among the named robots, or all measurements if ``members`` is None."""
@@ -527,14 +530,14 @@ class Localizer:
     def predict(self, now: float) -> Estimate:
         """Return the latest update's estimate, propagated to the time ``now`` in seconds with a grown covariance.
 
-        It uses all odometry and gyro samples that have been added, but no other new measurements. The call is cheap and
-        takes no lock, so it suits a control loop. If ``now`` is not later than the latest update, that update's
+        It uses all odometry and gyro samples that have been added. New ranges change only ``fresh``. The call is cheap
+        and takes no lock, so it suits a control loop. If ``now`` is not later than the latest update, that update's
         estimate is returned unchanged.
         """
         _check_time(now)
         if self._predictor is None:
             graph = partial(optimized_graph, self.robot, None, None, {})
-            return Estimate(self.robot, now, {}, {}, graph).of_team(self.robots)
+            return Estimate(self.robot, now, {}, {}, graph, fresh={self.robot: FreshData()}).of_team(self.robots)
         return self._predictor.predict(now)
 
     def sensor_faults(self) -> list[SensorFault]:

@@ -7,13 +7,14 @@ from math import hypot, inf
 from typing import Protocol
 
 from dgorl.configuration import site_map_of
-from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
+from dgorl.drive_permit import EXPLANATIONS, Permit, StopReason
+from dgorl.estimate import Estimate, TeamFrameStatus, Witness, WorldStatus
 from dgorl.estimator.output.world_verdict import has_heading, verdict_without_pose
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.occupancy.margin import Margins, MarginWatch
 from dgorl.permit.close_peers import ClosePeers, RangedPeer
 from dgorl.permit.settings import PermitSettings
-from dgorl.permit.terms import EXPLANATIONS, Permit, StopReason
+from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 
 OLDEST_ESTIMATE_S = 5.0
@@ -102,11 +103,13 @@ class PermitIssuer:
         self._walls = None if site_map is None else MarginWatch(Margins(site_map, settings.robot_radius))
         self._close_peers = ClosePeers(settings)
         self._verdict = self._without_pose(WorldStatus.NO_POSE)
+        self._has_world_frame = True
         self._steers_by_wrong_fixes = False
         self._updated_at: float | None = None
         self._located_at = -inf
         self._moved_at = -inf
         self._is_carried = False
+        self._attached: Permit | None = None
         self._pending = -inf, -inf
         """The times between which the controller still has a pose that has been corrected."""
 
@@ -120,6 +123,7 @@ class PermitIssuer:
         verdict = estimate.world_verdict or self._without_pose(WorldStatus.NO_POSE)
         self._updated_at = updated_at
         self._verdict = verdict
+        self._has_world_frame = estimate.world_verdict is not None
         self._steers_by_wrong_fixes = steers_by_fixes and Witness.FIXES in verdict.objections
         if updated_at < self._located_at:  # The clock was set back.
             self._moved_at = min(self._moved_at, updated_at)
@@ -153,7 +157,16 @@ class PermitIssuer:
         close_peers = self._close_peers.names
         is_slow = bool(close_peers) or (self.has_small_margin and self._settings.small_margin == "slow")
         valid_until = (now if self._updated_at is None else self._updated_at) + self._patience_s
-        return Permit(stop_reason, reason, self._slow_speed if is_slow else None, valid_until, margin, close_peers)
+        speed_limit = self._slow_speed if is_slow else None
+        return Permit(stop_reason, reason, speed_limit, valid_until, margin, close_peers, self._has_world_frame)
+
+    def attach(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
+        """Return an estimate with its permit at ``now`` seconds. A prediction repeats that of the last update."""
+        if is_update:
+            self.take(estimate, now)
+            own = None if estimate.world_verdict is None else estimate.world_verdict.pose
+            self._attached = self.issue(now, None, None) if own is None else self.issue(now, own.pose, own.covariance)
+        return estimate if self._attached is None else changed(estimate, permit=self._attached.as_of(now))
 
     @property
     def _patience_s(self) -> float:

@@ -11,10 +11,10 @@ import pytest
 
 from dgorl import Configuration, Status
 from dgorl.configuration import Motion
+from dgorl.drive_permit import Permit, StopReason
 from dgorl.estimate import WorldStatus
 from dgorl.permit.issuer import PermitIssuer
 from dgorl.permit.settings import PermitSettings
-from dgorl.permit.terms import Permit, StopReason
 
 PERIOD = 0.5
 NOISE_M = 0.7

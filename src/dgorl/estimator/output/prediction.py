@@ -25,6 +25,7 @@ from dgorl.estimate import (
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, move_covariance, with_second_order
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, Twist
+from dgorl.estimator.output.fresh_data import FreshDataReader
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
 from dgorl.estimator.sensors.odometry import top_speed
@@ -52,6 +53,7 @@ class Predictor(NamedTuple):
     estimate: Estimate
     configuration: Configuration
     dead_reckoning: DeadReckoning
+    fresh_data: FreshDataReader
 
     def predict(self, now: float) -> Estimate:
         """Return the estimate at ``now`` seconds, or the unchanged estimate if it is not older than that.
@@ -105,8 +107,10 @@ class Predictor(NamedTuple):
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
                 peers[name] = self._lower_status(without_heading(peer) if name in tags else peer, seen, own, elapsed)
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
+        arrived = self.fresh_data.take(estimate, now)
         return defer(
             predicted,
+            fresh=lambda: self.fresh_data.renew(estimate, arrived, own, now),
             maneuvers=lambda: remaining_maneuvers(estimate.maneuvers, elapsed),
             world_position=lambda: None,
             world_verdict=lambda: None,

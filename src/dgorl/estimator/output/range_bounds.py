@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from math import exp, hypot, sqrt
 
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration, Parameter
+from dgorl.estimator.sensors.models import Calibration, Learned, Parameter
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.store.view import MeasurementView
 
 _ORIGIN = (0.0, 0.0, 0.0)
+
+RangeRows = Mapping[str, Sequence[tuple[float, float, float, int, int]]]
+"""Each peer's ranges, the newest first: the timestamp, the value, its σ, and the antennas of the ego and the peer."""
 
 
 class RecentRanges:
@@ -21,10 +24,12 @@ class RecentRanges:
         self._calibration = calibration
         self._ego = ego
         self._now = now
-        self._rows = view.tables["range"].core.newest(ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges)
+        self.rows: RangeRows = view.tables["range"].core.newest(
+            ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges
+        )
 
     def __contains__(self, peer: str) -> bool:
-        return peer in self._rows
+        return peer in self.rows
 
     def bounds(self, peer: str, speed: float, height: float) -> tuple[float, float]:
         """Return the shortest and the longest horizontal distance in meters that a clear link to a peer allows.
@@ -32,8 +37,8 @@ class RecentRanges:
         ``speed`` limits how fast the distance changes, in m/s, and ``height`` is the peer's height above the ego. Most
         of the ranges must agree on a bound, so that a single outlier only widens them.
         """
-        rows = self._rows[peer]
-        offset = self._offset_to(peer)
+        rows = self.rows[peer]
+        offset = link_offset(self._calibration, self._view.sensors.learned, self._ego, peer)
         scale = exp(self._calibration.value(RANGE_SCALE.name))
         oldest = rows[0][0] - OUTPUT.bounding_span_s
         own, other = (list(self._view.mounted(name).values()) for name in (self._ego, peer))
@@ -48,24 +53,25 @@ class RecentRanges:
             rise = height + bz - az
             noise = OUTPUT.range_margin_sigmas * sigma + OUTPUT.range_margin_m
             slack = hypot(ax, ay) + hypot(bx, by) + speed * (self._now - stamp)
-            lows.append(_horizontal(slant - noise, rise) - slack)
-            highs.append(_horizontal(slant + noise, rise) + slack)
+            lows.append(horizontal(slant - noise, rise) - slack)
+            highs.append(horizontal(slant + noise, rise) + slack)
         return max(sorted(lows)[(len(lows) - 1) // 2], 0.0), sorted(highs)[len(highs) // 2]
 
-    def _offset_to(self, peer: str) -> float:
-        """Return the offset of a link in meters. Outside a track, it is what its radios had in their last one."""
-        pair = Parameter(OFFSET.name, tuple(sorted((self._ego, peer))))
-        if pair in self._calibration:
-            return self._calibration.value(pair.name, *pair.robots)
-        learned = self._view.sensors.learned
-        known = [learned[name].estimate for name in pair.robots if name in learned]
-        shared = known[0].value(OFFSET.name) if known else 0.0  # A radio that is not known is like the others.
-        return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
+
+def link_offset(calibration: Calibration, learned: Mapping[str, Learned], ego: str, peer: str) -> float:
+    """Return the offset of a link in meters. Outside a track, it is what its radios had in their last one."""
+    pair = Parameter(OFFSET.name, tuple(sorted((ego, peer))))
+    if pair in calibration:
+        return calibration.value(pair.name, *pair.robots)
+    known = [learned[name].estimate for name in pair.robots if name in learned]
+    shared = known[0].value(OFFSET.name) if known else 0.0  # A radio that is not known is like the others.
+    return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
 
 
 def _antenna(positions: Sequence[tuple[float, float, float]], index: int) -> tuple[float, float, float]:
     return positions[index] if index < len(positions) else _ORIGIN
 
 
-def _horizontal(slant: float, rise: float) -> float:
+def horizontal(slant: float, rise: float) -> float:
+    """Return the horizontal part of a distance between two points whose heights differ by ``rise``."""
     return sqrt(slant * slant - rise * rise) if slant > abs(rise) else 0.0

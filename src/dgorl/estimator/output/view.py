@@ -15,11 +15,12 @@ from dgorl.estimator.optimization.graph.propagation import Relative, TeamState, 
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
 from dgorl.estimator.output.dead_reckoning import Twist, actual_twist
+from dgorl.estimator.output.fresh_data import collect_fresh_data
 from dgorl.estimator.output.heights import Heights
 from dgorl.estimator.output.maneuver_text import describe
 from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import relative_velocity, twist_of
-from dgorl.estimator.output.range_bounds import RecentRanges
+from dgorl.estimator.output.range_bounds import RangeRows, RecentRanges
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_heading_outdated, is_tracked
 from dgorl.estimator.output.tags import advise_on_tag, estimate_tag, explain_unfound_tags
@@ -110,12 +111,22 @@ class RobotView:
         if view.heights or has_height_offsets(view.given):
             heights = Heights(view, (each.height_offsets for each in team.merged), self._robot, self._now)
             peers = {name: heights.add_to(name, peer) for name, peer in peers.items()}
+        rows: RangeRows = {}
+        twists: dict[str, Twist | None] = {}
         if view.tables["range"].newest > -inf:
-            peers |= self._with_range_bounds(peers)
+            ranges = RecentRanges(view, team.parameters, self._robot, self._now)
+            rows = ranges.rows
+            twists = {name: self._peer_twist(name, peer) for name, peer in peers.items() if name in rows}
+            peers |= self._with_range_bounds(peers, ranges, twists)
+        own = None if self._own is None else (self._twist, self._own.end - view.configuration.motion.lag)
+        sensors = team.parameters, view.sensors.learned
+        fresh = partial(collect_fresh_data, view.given, sensors, self._robot, own, peers, rows, twists, self._now)
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         about_team = dict(view.rejected), graph, team.clocks, team.formation
         estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)
-        return defer(estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers))
+        return defer(
+            estimate, calibration=lambda: team.calibration, maneuvers=lambda: dict(team.maneuvers), fresh=fresh
+        )
 
     def _world(self) -> PeerEstimate | None:
         """Return the estimate of the world frame. If it has gone with another part, odometry alone continues it."""
@@ -205,31 +216,34 @@ class RobotView:
             found[name] = _isolated(because(code, robot=name, seconds=age), age)
         return found
 
-    def _with_range_bounds(self, peers: Mapping[str, PeerEstimate]) -> dict[str, PeerEstimate]:
-        """Return the peers that have fresh ranges, with the bounds that these put on their distance."""
-        ranges = RecentRanges(self._view, self._team.parameters, self._robot, self._now)
-        own_speed = self._speed_of(self._robot)
+    def _with_range_bounds(
+        self, peers: Mapping[str, PeerEstimate], ranges: RecentRanges, twists: Mapping[str, Twist | None]
+    ) -> dict[str, PeerEstimate]:
+        """Return the peers that have fresh ranges and thus ``twists``, with the bounds on their distance."""
+        own_speed = self._speed_of(self._robot, self._reported_twist(self._robot))
         found = {}
-        for name, peer in peers.items():
-            if name not in ranges:
-                continue
+        for name, twist in twists.items():
+            peer = peers[name]
             # The pose may be wrong, so only the speeds count, and not their directions.
-            if peer.pose is None or peer.velocity is None:
-                speed = self._speed_of(name)
-            else:
-                speed = hypot(*twist_of(peer.pose, peer.velocity, self._twist)[:2])
-            found[name] = changed(peer, range_bounds=ranges.bounds(name, own_speed + speed, peer.z or 0.0))
+            speed = own_speed + self._speed_of(name, twist)
+            found[name] = changed(peer, range_bounds=ranges.bounds(name, speed, peer.z or 0.0))
         return found
 
-    def _speed_of(self, name: str) -> float:
-        """Return a robot's speed in m/s according to its odometry, or its top speed while that is missing."""
+    def _speed_of(self, name: str, twist: Twist | None) -> float:
+        """Return a robot's speed in m/s, or its top speed if its twist is not known."""
+        return top_speed(self._view.configuration, name) if twist is None else hypot(twist[0], twist[1])
+
+    def _peer_twist(self, name: str, peer: PeerEstimate) -> Twist | None:
+        if peer.pose is None or peer.velocity is None:
+            return self._reported_twist(name)
+        return twist_of(peer.pose, peer.velocity, self._twist)
+
+    def _reported_twist(self, name: str) -> Twist | None:
+        """Return a robot's twist according to its odometry, or None while that is missing."""
         if name in self._view.configuration.beacons:
-            return 0.0
+            return _AT_REST
         segment = self._view.segment_at(name, self._now, STORE.missing_odometry_s)
-        if segment is None:
-            return top_speed(self._view.configuration, name)
-        twist, _ = self._motion_of(segment)
-        return hypot(*twist[:2])
+        return None if segment is None else self._motion_of(segment)[0]
 
     def _peer(self, segment: Segment) -> PeerEstimate:
         view = self._view

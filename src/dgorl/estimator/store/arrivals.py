@@ -7,7 +7,11 @@ from collections.abc import Mapping
 from functools import partial
 from math import floor, inf
 
-from dgorl.measurements import Measurement, Movement, YawRate, known_at
+from dgorl.measurements import Measurement, Movement, Range, YawRate, known_at
+
+_RANGES_KEPT = 4
+_LINKS_KEPT = 10_000
+"""Tags come and go, so the ranges of more links than these are forgotten."""
 
 
 class Arrivals:
@@ -43,7 +47,7 @@ class Arrivals:
 
 
 class RecentOdometry:
-    """Each robot's latest odometry and gyro samples, as they were added, for predictions between updates.
+    """Each robot's latest odometry, gyro samples and ranges, as they were added, for predictions between updates.
 
     Any thread may add and read without a lock, because every access to a shared list or dictionary is one atomic call.
     """
@@ -52,10 +56,13 @@ class RecentOdometry:
         self._robots: defaultdict[str, defaultdict[int, list[Movement | YawRate]]]
         self._robots = defaultdict(partial(defaultdict, list))
         """The measurements of each robot, by the whole second in which they are complete."""
+        self._ranges: defaultdict[tuple[str, str], deque[Range]] = defaultdict(partial(deque, maxlen=_RANGES_KEPT))
 
     def add(self, measurement: Measurement) -> None:
-        """Keep a measurement if it is odometry or a gyro sample."""
-        if isinstance(measurement, Movement):
+        """Keep a measurement if it is odometry, a gyro sample or a range."""
+        if isinstance(measurement, Range):
+            self._ranges[measurement.robot, measurement.peer].append(measurement)
+        elif isinstance(measurement, Movement):
             self._robots[measurement.robot][floor(measurement.end)].append(measurement)
         elif isinstance(measurement, YawRate):
             self._robots[measurement.robot][floor(measurement.stamp)].append(measurement)
@@ -67,8 +74,23 @@ class RecentOdometry:
         odometry = [m for m in found if not isinstance(m, YawRate) and since <= m.end <= until]
         return odometry, [m for m in found if isinstance(m, YawRate) and since <= m.stamp <= until]
 
+    def last_ranges(self, robot: str, peer: str) -> tuple[Range, ...]:
+        """Return the last few ranges that a robot has measured to a peer, in the order in which they were added."""
+        return tuple(self._ranges.get((robot, peer), ()))
+
+    def last_odometry(self, robot: str, until: float) -> Movement | None:
+        """Return a robot's last added odometry that ended in the second before ``until``, or a little earlier."""
+        seconds = self._robots[robot]
+        for second in (floor(until), floor(until) - 1):
+            for m in reversed(seconds.get(second, ())):
+                if not isinstance(m, YawRate) and m.end <= until:
+                    return m
+        return None
+
     def keep(self, since: float, until: float = inf, offsets: Mapping[str, float] | None = None) -> None:
         """Drop the measurements outside a span of seconds. ``offsets`` are added to the timestamps of each robot."""
+        if len(self._ranges) > _LINKS_KEPT:
+            self._ranges.clear()
         for robot, seconds in self._robots.copy().items():
             offset = offsets.get(robot, 0.0) if offsets else 0.0
             for second in list(seconds):

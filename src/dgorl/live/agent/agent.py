@@ -14,8 +14,9 @@ from math import ceil, floor, inf
 
 from msgspec import UNSET, structs
 
+from dgorl.drive_permit import Permit
 from dgorl.errors import MeasurementError
-from dgorl.estimate import LinkState, TeamFrameStatus, WorldStatus
+from dgorl.estimate import FreshData, LinkState, TeamFrameStatus, WorldStatus
 from dgorl.estimator.output.world_verdict import verdict_without_pose
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
@@ -34,10 +35,12 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.details import write_details
 from dgorl.live.telemetry.report import (
     ErrorLine,
+    Fresh,
     Report,
     TrafficTotals,
     Verdict,
     encode_verdict,
+    fresh_of,
     with_lateness,
     world_position_of,
 )
@@ -47,7 +50,6 @@ from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transpo
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
 from dgorl.permit.issuer import PermitIssuer
 from dgorl.permit.settings import PermitSettings
-from dgorl.permit.terms import Permit
 from dgorl.protocol.bundles.bundle import Moved, Sealed, segment_epoch
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejection
@@ -575,6 +577,7 @@ class Agent:
             overloaded=self._overload.is_overloaded,
             world_position=None if self.latest is None else world_position_of(self.latest.estimate),
             world_verdict=self._find_verdict(),
+            fresh={self.robot: Fresh(*FreshData())} if self.latest is None else fresh_of(self.latest.estimate),
         )
         return with_lateness(self._complete(report), self._exchanged_at)
 

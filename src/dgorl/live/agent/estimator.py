@@ -31,13 +31,13 @@ from dgorl.live.agent.predictions import LatestEstimate, height_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Clock, Move, Peer, Sensors, clocks_of, maneuvers_of, peers_of, sensors_of
 from dgorl.localizer import Team
-from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, known_at, start_priors
+from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, Range, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
 from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.runtime.deferred import changed
-from dgorl.sensing.corrections import split_corrections
+from dgorl.sensing.corrections import Corrector, split_corrections
 
 if TYPE_CHECKING:
     from dgorl.live.clocks.team_time import ClockedTeam
@@ -120,6 +120,7 @@ class Estimator:
         self._refused: Counter[str] = Counter()
         self._calibration_stamp = -inf
         self._recent, self._kidnappings = RecentOdometry(), 0
+        self._corrector = Corrector(split_corrections(team.configuration)[1])
         self._bundled = RecentOdometry()
         """The robot's own odometry, composed and with its gyro fused. Integrating the raw samples takes far longer."""
         self._begin(())
@@ -151,15 +152,25 @@ class Estimator:
         recent = self._bundled if sealed.bundle.robot == self._clock[0] else self._recent
         for row in sealed.bundle.odometry:
             recent.add(row)
+        if sealed.bundle.robot != self._clock[0]:
+            for each in sealed.bundle.readings:
+                if isinstance(each, Range) and each.peer == self._clock[0]:
+                    self._offer_range(each)
 
     def offer_own(self, measured: Measurement | Moved) -> None:
-        """Let predictions use the robot's own odometry and gyro samples before they are bundled."""
+        """Let predictions use the robot's own odometry, gyro samples and ranges before they are bundled."""
         if isinstance(measured, Moved):
             self._kidnappings += 1
         elif isinstance(measured, Movement) and measured.epoch != self._kidnappings:
             self._recent.add(replace(measured, epoch=self._kidnappings))
+        elif isinstance(measured, Range):
+            self._offer_range(measured)
         else:
             self._recent.add(measured)
+
+    def _offer_range(self, measured: Range) -> None:
+        if (corrected := self._corrector.apply(measured)) is not None:
+            self._recent.add(corrected)
 
     def accept(self, now: float, *, final: bool = False, at_once: bool = False, delay: float = 0.0) -> None:
         """Pass the queued bundles that are due at ``now`` seconds to the estimator.

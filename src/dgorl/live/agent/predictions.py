@@ -12,22 +12,25 @@ from math import sqrt
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from dgorl.drive_permit import Permit
 from dgorl.estimate import Estimate, TeamFrameStatus
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.live.telemetry.report import (
     OwnPose,
     Peer,
     Prediction,
+    fresh_of,
     maneuvers_of,
     peers_of,
     team_pose_of,
     team_pose_of_tag,
 )
 from dgorl.measurements import WORLD
-from dgorl.permit.terms import Permit
 
 HIGHEST_RATE_HZ = 200.0
 """The highest rate that may be requested. Each prediction costs CPU time for every peer."""
+CONTROL_RATE_HZ = 20.0
+"""The rate at which a controller gets predictions, unless the user has chosen one."""
 CLIMB_M = 0.3
 """A height changes by about this much in the second after an update."""
 
@@ -77,6 +80,7 @@ class LatestEstimate:
             frame,
             predicted.stalled,
             permit=permit,
+            fresh=fresh_of(predicted),
         )
 
     def own_pose(self) -> tuple[OwnPose | None, TeamFrameStatus | None]:
@@ -103,10 +107,18 @@ def height_of(estimate: Estimate) -> tuple[float, float] | None:
 class PredictionPublisher:
     """Calls ``publish`` with a JSON line ``rate_hz`` times per second from its own thread, so no update delays it.
 
-    Assign each new estimate to ``latest``. Nothing is published while it is None, or if the rate is 0.
+    Assign each new estimate to ``latest``. Nothing is published while it is None, while ``is_wanted`` says no,
+    or if the rate is 0.
     """
 
-    def __init__(self, rate_hz: float, now: Callable[[], float], publish: Callable[[bytes], None]) -> None:
+    def __init__(
+        self,
+        rate_hz: float,
+        now: Callable[[], float],
+        publish: Callable[[bytes], None],
+        is_wanted: Callable[[], bool] = lambda: True,
+    ) -> None:
+        self._is_wanted = is_wanted
         self.latest: LatestEstimate | None = None
         self.is_overloaded = False
         self._now, self._publish = now, publish
@@ -128,7 +140,7 @@ class PredictionPublisher:
             due = max(due + interval, time.monotonic() + interval / 2)
             now, latest = self._now(), self.latest
             try:
-                if latest is not None:
+                if latest is not None and self._is_wanted():
                     self._publish(replace(latest.predict(now), overloaded=self.is_overloaded).line())
             except Exception:  # One failure must not end all later predictions.
                 log.exception("a prediction failed")

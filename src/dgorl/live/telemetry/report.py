@@ -9,6 +9,7 @@ from typing import TypeVar
 import msgspec
 import numpy as np
 
+from dgorl.drive_permit import Permit
 from dgorl.estimate import (
     Estimate,
     LearnedParameter,
@@ -26,7 +27,6 @@ from dgorl.estimate import (
     polar_of,
 )
 from dgorl.measurements import WORLD
-from dgorl.permit.terms import Permit
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 
@@ -153,6 +153,15 @@ class Move(msgspec.Struct, frozen=True):
     duration: float
 
 
+class Fresh(msgspec.Struct, frozen=True):
+    """The newest measurements of one robot in the JSON output, with the fields of :class:`dgorl.FreshData`."""
+
+    ranges: tuple[tuple[float, float], ...]
+    lever_arm: float
+    twist: tuple[float, float, float] | None
+    twist_age: float
+
+
 class TrafficTotals(msgspec.Struct, frozen=True):
     """The messages and payload bytes that an agent has sent and received since it started.
 
@@ -231,6 +240,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     """Whether the robot may drive on its world pose. It is null without a world frame, and up to release 0.10.0."""
     permit: Permit | None = None
     """Whether the robot may drive, and how fast. It is null for a tag or the gateway, and up to release 0.12.0."""
+    fresh: dict[str, Fresh] = {}
 
     @property
     def updated(self) -> float:
@@ -261,6 +271,7 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     overloaded: bool = False
     permit: Permit | None = None
     """The permit of the latest estimate, or a stop if that has ended."""
+    fresh: dict[str, Fresh] = {}
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""
@@ -303,6 +314,11 @@ def peers_of(estimate: Estimate) -> dict[str, Peer]:
 def maneuvers_of(estimate: Estimate) -> dict[str, Move]:
     """Convert the maneuvers of an estimate to their JSON form."""
     return {name: Move(*maneuver) for name, maneuver in estimate.maneuvers.items()}
+
+
+def fresh_of(estimate: Estimate) -> dict[str, Fresh]:
+    """Convert the newest measurements of an estimate to their JSON form."""
+    return {name: Fresh(*each) for name, each in estimate.fresh.items()}
 
 
 def without_expired(line: Line, now: float) -> Line:

@@ -12,12 +12,12 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from dgorl.drive_permit import StopReason
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import TeamFrameStatus
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.telemetry.report import OwnPose
-from dgorl.permit.terms import StopReason
 from dgorl.sensing.faults import FIX, SensorFault
 from tests.docs.pages import BLOCK, ROOT
 from tests.support.live.bench import Bench

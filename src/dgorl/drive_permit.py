@@ -42,6 +42,7 @@ class Permit:
     """Whether a robot may drive on its world pose, and how fast. Unless it may, ``reason`` gives cause and remedy."""
 
     stop_reason: StopReason
+    """It is ``none`` while the robot may drive."""
     reason: str
     speed_limit: float | None
     """In m/s, or None without a limit."""
@@ -51,6 +52,8 @@ class Permit:
     """The margin to the walls, from 0 to 99, or None without a site map."""
     close_peers: tuple[str, ...]
     """The peers whose ranges are short although they are not located that close. They need no world pose."""
+    has_world_frame: bool = True
+    """Whether the team has a world frame. Without one there is no world pose to drive on, so ``may_drive`` is false."""
 
     @property
     def may_drive(self) -> bool:
