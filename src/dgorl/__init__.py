@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from dgorl import se2
+    from dgorl.cli.browser import watch
     from dgorl.configuration import (
         Bearings,
         Configuration,
@@ -23,12 +24,14 @@ if TYPE_CHECKING:
         Ranging,
         StatusLimits,
     )
+    from dgorl.drive_permit import Permit, StopReason
     from dgorl.errors import ConfigurationError, DgorlError, LogError, MeasurementError, MissingExtraError
     from dgorl.estimate import (
         ClockState,
         Edge,
         Estimate,
         FormationEdge,
+        FreshData,
         LearnedParameter,
         LinkState,
         Maneuver,
@@ -47,6 +50,12 @@ if TYPE_CHECKING:
         WorldVerdict,
     )
     from dgorl.estimator.output.chain import chain
+    from dgorl.guard.guard import Guard
+    from dgorl.guard.intervention import Intervention, InterventionCause
+    from dgorl.live.agent.client import Client
+    from dgorl.live.agent.hub import Hub
+    from dgorl.live.fleet.live_loop import run_live
+    from dgorl.live.telemetry.written import read_estimate
     from dgorl.localizer import Localizer, Team
     from dgorl.logs.log import Log
     from dgorl.measurements import (
@@ -70,6 +79,7 @@ if TYPE_CHECKING:
     from dgorl.simulation.people import Person
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
+    from dgorl.simulation.troubles import Kidnapping, Outage, PowerLoss, Wheels
     from dgorl.smoothing.smoother import Smoothed, smooth
 
 __version__ = "0.12.0"
@@ -77,6 +87,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "WORLD",
     "Bearing",
     "Bearings",
+    "Client",
     "ClockState",
     "ClosedLoop",
     "Configuration",
@@ -87,7 +98,13 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Estimate",
     "Fix",
     "FormationEdge",
+    "FreshData",
+    "Guard",
     "Height",
+    "Hub",
+    "Intervention",
+    "InterventionCause",
+    "Kidnapping",
     "LearnedParameter",
     "Limits",
     "LinkState",
@@ -104,9 +121,12 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Motion",
     "Odometry",
     "OptimizedGraph",
+    "Outage",
     "PeerEstimate",
     "PeerHypothesis",
+    "Permit",
     "Person",
+    "PowerLoss",
     "Priors",
     "Radio",
     "Range",
@@ -120,12 +140,14 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Smoothed",
     "Status",
     "StatusLimits",
+    "StopReason",
     "Team",
     "TeamCalibration",
     "TeamFormation",
     "TeamFrameStatus",
     "TeamPose",
     "Tick",
+    "Wheels",
     "Witness",
     "WorldCandidate",
     "WorldStatus",
@@ -135,11 +157,14 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "chain",
     "draw",
     "localize",
+    "read_estimate",
     "record",
     "relative_position",
+    "run_live",
     "se2",
     "simulate",
     "smooth",
+    "watch",
 ]
 
 _MODULES = {
@@ -151,9 +176,15 @@ _MODULES = {
     "estimate": (
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
-        *("TeamFrameStatus", "TeamPose", "Witness", "WorldCandidate", "WorldStatus", "WorldVerdict"),
+        *("TeamFrameStatus", "TeamPose", "Witness", "WorldCandidate", "WorldStatus", "WorldVerdict", "FreshData"),
     ),
+    "drive_permit": ("Permit", "StopReason"),
+    "guard.guard": ("Guard",),
+    "guard.intervention": ("Intervention", "InterventionCause"),
     "sensing.kinds": ("relative_position",),
+    "live.agent.client": ("Client",),
+    "live.agent.hub": ("Hub",),
+    "live.telemetry.written": ("read_estimate",),
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),
     "plotting.live": ("Map", "draw"),
@@ -163,6 +194,9 @@ _MODULES = {
     "simulation.people": ("Person",),
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),
+    "simulation.troubles": ("Kidnapping", "Outage", "PowerLoss", "Wheels"),
+    "live.fleet.live_loop": ("run_live",),
+    "cli.browser": ("watch",),
     "smoothing.smoother": ("Smoothed", "smooth"),
     "estimator.output.chain": ("chain",),
 }

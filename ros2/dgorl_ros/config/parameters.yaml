@@ -16,6 +16,10 @@
     harmless_speed: 0.15 # m/s
     speed_limit_topic: speed_limit
     peer_radius: 0.3 # meters
+    guard: "" # the topic of the wanted commands
+    guarded_topic: cmd_vel
+    guard_stamped: false
+    deceleration: 1.0 # m/s²
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second
     sync: full

@@ -1,4 +1,4 @@
-"""Serves the live view in a web browser, for a team on the network, a replay or a fleet."""
+"""Serves the live view in a web browser, for a team on the network, a replay, a fleet or a closed loop."""
 
 from __future__ import annotations
 
@@ -9,23 +9,26 @@ import time
 import webbrowser
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import chain, tee
 from pathlib import Path
 from typing import IO, Any
 
 from dgorl.cli.watch_table import STALLED, describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
+from dgorl.errors import ConfigurationError
 from dgorl.evaluation.outages import outages_in
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
 from dgorl.plotting.page.contents import site_pose
-from dgorl.plotting.page.server import served
+from dgorl.plotting.page.server import LOOPBACK, served
 from dgorl.plotting.page.site_map import SiteMap
 from dgorl.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
 from dgorl.sensing.faults import FIX
+from dgorl.simulation.closed_loop import LoopStep
 
 REFRESH_PERIOD_S = 0.35
 """The time between refreshes. It is shorter than the 0.5 s between the telemetry messages of a robot."""
@@ -137,6 +140,25 @@ def serve_replay(
                 yield tick
 
         yield show_and_yield()
+
+
+def watch(steps: Iterable[LoopStep], speed: float = 1.0) -> Iterator[LoopStep]:
+    """Yield the steps of a closed loop at ``speed`` times real time, and show the robots' estimates in a browser.
+
+    The address of the page is printed. Raises MissingExtraError without Bokeh.
+    """
+    if not speed > 0:
+        raise ConfigurationError(f"speed must be positive, got {speed}; 1 is real time")
+    rest = iter(steps)
+    if (first := next(rest, None)) is None:
+        return
+    steps, shown = tee(chain([first], rest))
+    ticks = (Tick(step.stamp, step.estimates, {}) for step in shown)
+    with serve_replay(ticks, "Closed loop", tuple(first.truth), LOOPBACK) as showing:
+        began = time.monotonic()
+        for _, step in zip(showing, steps, strict=True):
+            time.sleep(max(began + (step.stamp - first.stamp) / speed - time.monotonic(), 0.0))
+            yield step
 
 
 @contextmanager

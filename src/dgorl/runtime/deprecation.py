@@ -34,6 +34,7 @@ MOVED: Mapping[str, str | Mapping[str, str]] = {
         "recompute": "dgorl.protocol.journal.recompute.recompute",
         "names_by_epoch": "dgorl.protocol.journal.recompute.names_by_epoch",
     },
+    "dgorl.live.ros2.remote": "dgorl.live.agent.remote",
     "dgorl.motion": "dgorl.sensing",
     "dgorl.plotting.experiment": "dgorl.comparison.figures",
     "dgorl.polar": "dgorl.geometry.polar",

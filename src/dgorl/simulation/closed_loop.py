@@ -3,38 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from itertools import combinations, count, product
-from math import dist, exp, hypot, inf, isfinite
-from typing import get_args
+from dataclasses import dataclass
+from itertools import combinations, count
+from math import hypot, inf, isfinite
+from pathlib import Path
 
 import numpy as np
 
-from dgorl import se2
-from dgorl.configuration import Configuration, MeasuredOdometry, merge, roles_of
-from dgorl.errors import ConfigurationError, expect_members
+from dgorl.errors import ConfigurationError
 from dgorl.estimate import Estimate, same
-from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.localizer import Localizer, Team
-from dgorl.measurements import Movement, Range
+from dgorl.measurements import Measurement
+from dgorl.permit.issuer import PermitIssuer
+from dgorl.permit.settings import PermitSettings
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
-from dgorl.sensing.radio import antennas_of
-from dgorl.simulation.links import SHORTEST_RANGE_M
-from dgorl.simulation.odometry import OdometrySensor
-from dgorl.simulation.people import Person, Walker, body_bias
+from dgorl.sensing.kinds import robots_of
+from dgorl.simulation.rehearsal import Rehearsal
+from dgorl.simulation.robots import World
+from dgorl.simulation.saving import save_simulated
+from dgorl.simulation.troubles import Outage
 
 Controller = Callable[[Estimate], Sequence[float]]
 """A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given."""
 
 
+@restorable
 @dataclass(frozen=True)
 class LoopStep:
     """One step of a closed-loop simulation at the time ``stamp`` in seconds, with the values of each robot by name.
 
     ``truth`` holds the true poses (3,) of robots and people in the world frame. The controllers were given
     ``estimates`` and answered with ``commands``. The estimates are new if ``is_update``, and otherwise predicted from
-    the latest update.
+    the latest update. A dead robot has neither.
     """
 
     stamp: float
@@ -42,6 +43,10 @@ class LoopStep:
     estimates: Mapping[str, Estimate]
     commands: Mapping[str, tuple[float, float]]
     is_update: bool
+    contacts: int = 0
+    """How often a robot has touched another one, a person or a wall so far. Robots pass through each other."""
+    touching: frozenset[tuple[str, str]] = frozenset()
+    """The pairs of names that touch now. The second name may be ``wall``."""
     __eq__ = same
 
     @property
@@ -52,159 +57,81 @@ class LoopStep:
 
 @restorable
 @dataclass(frozen=True)
-class ClosedLoop:
+class ClosedLoop(World):
     """A simulation in which each robot is steered by a controller that sees only that robot's estimate.
 
-    The robots have odometry and UWB ranges, and start at rest. The estimator is not given the initial poses, and all
-    robots receive all measurements without delay. Invalid values raise ConfigurationError.
+    The robots have odometry and UWB ranges, and start at rest. By default, the estimator is not given the initial
+    poses, and all robots receive all measurements without delay. Invalid values raise ConfigurationError.
     """
 
-    starts: Mapping[str, Sequence[float]]
-    """The true initial pose (x, y, theta) of each robot, by name."""
-    configuration: Configuration = field(default_factory=Configuration)
-    """The estimator's settings. Its `period` separates updates, and its speeds and turning radius limit commands.
-
-    Each of its `antennas` measures ranges.
-    """
-    seed: int = 0
-    """Random seed."""
-    rate: float = 10.0
-    """Rate of the odometry, of each link's ranges and of the controllers, in Hz."""
-    range_sigma: float = 0.1
-    """Standard deviation of the range noise, in meters."""
-    odometry_type: MeasuredOdometry = "differential"
-    """Error model of the odometry. The estimator knows the type only if `configuration` declares it."""
-    response_time: float = 0.15
-    """Time constant with which a robot's velocity follows its command, in seconds."""
-    execution_noise: float = 0.05
-    """Relative standard deviation of the executed speed and turn rate.
-
-    It is drawn once per robot and again per step.
-    """
-    people: Mapping[str, Person] = field(default_factory=dict)
-    """The people who wear a tag, by name. The estimator is told that these names are tags."""
-
-    def __post_init__(self) -> None:
-        poses = self.starts.values()
-        checks = {
-            "starts must give each robot a finite pose (x, y, theta)": bool(poses)
-            and all(np.shape(pose) == (3,) and all(map(isfinite, pose)) for pose in poses),
-            "people must map names that no robot has to a Person": all(
-                isinstance(person, Person) and name not in self.starts for name, person in self.people.items()
-            ),
-            "seed must be at least 0": self.seed >= 0,
-            "rate must be between 1 and 1000 Hz": 1 <= self.rate <= 1000,
-            "range_sigma must be positive": 0 < self.range_sigma < inf,
-            f"odometry_type must be one of {', '.join(get_args(MeasuredOdometry))}": self.odometry_type
-            in get_args(MeasuredOdometry),
-            "response_time must be at least 0": 0 <= self.response_time < inf,
-            "execution_noise must be at least 0": 0 <= self.execution_noise < inf,
-        }
-        for what, holds in checks.items():
-            if not holds:
-                raise ConfigurationError(what)
-        expect_members(roles_of(self.configuration), self.starts)
-
-    def run(self, controller: Controller, seconds: float = inf) -> Iterator[LoopStep]:
+    def run(
+        self, controller: Controller | Mapping[str, Controller], seconds: float = inf, *, log: str | Path | None = None
+    ) -> Iterator[LoopStep]:
         """Run the simulation and yield every step up to the time ``seconds``. The result is reproducible.
 
-        ``controller`` is called for every robot at every step. Raises ValueError if it returns no finite (v, omega).
+        ``controller`` is one for all robots, or one for each by name. It is called for every living robot at every
+        step. Raises ValueError if it returns no finite (v, omega). The folder ``log`` receives the measurements and the
+        ground truth when the iteration ends or is abandoned.
         """
-        types = dict.fromkeys(self.people, "none")
-        configuration = merge(self.configuration, {"odometry": types}, "people") if self.people else self.configuration
-        robots, team = SimulatedRobots(self), Team(configuration)
-        localizers = [Localizer(name, team=team, robots=robots.names) for name in robots.names]
+        controllers = controller if isinstance(controller, Mapping) else dict.fromkeys(self.starts, controller)
+        if missing := [name for name in self.starts if not callable(controllers.get(name))]:
+            raise ConfigurationError(f"{missing[0]} has no controller; give one function, or one for each robot's name")
+        rehearsal = Rehearsal(self, records=log is not None)
+        try:
+            yield from self._steer(rehearsal, controllers, seconds)
+        finally:
+            if log is not None and (recorded := rehearsal.to_log()).measurements:
+                save_simulated(recorded, Path(log), rehearsal.site_map)
+
+    def _steer(self, rehearsal: Rehearsal, controllers: Mapping[str, Controller], seconds: float) -> Iterator[LoopStep]:
+        computers = _Computers(self, rehearsal)
         answers: dict[str, tuple[float, float]] = {}
         steps_per_update = max(round(self.configuration.period * self.rate), 1)
         for k in count(1):
             before, now = (k - 1) / self.rate, k / self.rate
             if now > seconds:
                 return
-            for measurement in robots.step(answers, before, now):
-                team.add(measurement)
+            computers.deliver(rehearsal.step(answers, before, now), is_outage=rehearsal.is_outage(now))
             is_update = k % steps_per_update == 0
-            estimates = {each.robot: each.update(now) if is_update else each.predict(now) for each in localizers}
-            answers = {name: _command(controller, estimate) for name, estimate in estimates.items()}
-            yield LoopStep(now, robots.truth, estimates, answers, is_update)
+            estimates = {name: computers.estimate(name, now, is_update=is_update) for name in rehearsal.alive}
+            answers = {name: ask(controllers[name], estimate) for name, estimate in estimates.items()}
+            yield LoopStep(now, rehearsal.truth, estimates, answers, is_update, rehearsal.contacts, rehearsal.touching)
 
 
-class SimulatedRobots:
-    """The motion and the sensors of the robots of a closed loop, without any estimator. ``names`` is sorted."""
+class _Computers:
+    """The localizer and the permit of each robot. Without outages, all have the same data and share one estimate."""
 
-    def __init__(self, loop: ClosedLoop) -> None:
-        self.names = names = sorted(loop.starts)
-        self._loop, self._random = loop, np.random.default_rng(loop.seed)
-        self._sensors = [OdometrySensor(name, loop.odometry_type, 1.0 / loop.rate, self._random) for name in names]
-        self._poses = np.array([loop.starts[name] for name in names], dtype=float)
-        self._gains = 1.0 + loop.execution_noise * self._random.normal(size=(len(names), 2))
-        self._velocities = np.zeros((len(names), 2))
-        self._walkers = {name: Walker(person.route, person.speed) for name, person in sorted(loop.people.items())}
-        mounts = {name: dict(antennas_of(loop.configuration, name)) for name in names}
-        self._mounts = {name: {k: v for k, v in own.items() if k or len(own) == 1} for name, own in mounts.items()}
+    def __init__(self, loop: ClosedLoop, rehearsal: Rehearsal) -> None:
+        configuration = rehearsal.configuration
+        names = rehearsal.names
+        shared = None if any(isinstance(each, Outage) for each in loop.troubles) else Team(configuration)
+        self._localizers = {name: Localizer(name, team=shared or Team(configuration), robots=names) for name in names}
+        self._receivers = list(self._localizers.values())[: 1 if shared else None]
+        self._withheld: list[Measurement] = []
+        permits = PermitSettings(configuration, robot_radius=loop.radius, peer_radius=loop.radius)
+        self._issuers = {name: PermitIssuer(name, permits) for name in names}
 
-    @property
-    def truth(self) -> dict[str, Array]:
-        """The true pose (3,) of each robot and person in the world frame."""
-        people = {name: walker.pose for name, walker in self._walkers.items()}
-        return dict(zip(self.names, self._poses.copy(), strict=True)) | people
+    def deliver(self, measurements: Sequence[Measurement], *, is_outage: bool) -> None:
+        """Give measurements to all robots. In an outage, only those that took part get them, and the others later."""
+        if is_outage:
+            self._withheld += measurements
+        elif self._withheld:
+            measurements = [*self._withheld, *measurements]
+            self._withheld = []
+        for each in self._receivers:
+            for measurement in measurements:
+                if not is_outage or each.robot in robots_of(measurement):
+                    each.team.add(measurement)
 
-    def step(self, commands: Mapping[str, Sequence[float]], before: float, now: float) -> list[Movement | Range]:
-        """Drive for one step between two times in seconds, and return what the robots measure.
-
-        ``commands`` holds speeds and turn rates by robot name. A robot without a command stops.
-        """
-        measured = self.drive(commands, before, now)
-        for name, walker in self._walkers.items():
-            walker.walk(1.0 / self._loop.rate if now > self._loop.people[name].starts_after else 0.0)
-        return [*measured, *self._ranges(now)]
-
-    def place(self, robot: str, pose: Array) -> None:
-        """Put a robot at a true pose (3,). No sensor notices that."""
-        self._poses[self.names.index(robot)] = pose
-
-    def drive(self, commands: Mapping[str, Sequence[float]], before: float, now: float) -> list[Movement]:
-        """Do the part of :meth:`step` that moves the robots, and return their odometry."""
-        loop, random, step_s = self._loop, self._random, 1.0 / self._loop.rate
-        wanted = np.array([self._feasible(name, *commands.get(name, (0.0, 0.0))) for name in self.names])
-        response = 1.0 - exp(-step_s / loop.response_time) if loop.response_time else 1.0
-        self._velocities += response * (wanted - self._velocities)
-        executed = self._velocities * (self._gains + loop.execution_noise * random.normal(size=self._gains.shape))
-        twists = np.insert(executed, 1, 0.0, axis=1)
-        self._poses = se2.compose(self._poses, se2.exp(twists * step_s))
-        return [
-            next(sensor.measure(twist[None], np.array([before, now])))
-            for sensor, twist in zip(self._sensors, twists, strict=True)
-        ]
-
-    def _ranges(self, now: float) -> Iterator[Range]:
-        sigma, random = self._loop.range_sigma, self._random
-        antennas = {
-            name: [(each or None, (*se2.transform(pose, at[:2]), at[2])) for each, at in self._mounts[name].items()]
-            for name, pose in zip(self.names, self._poses, strict=True)
-        }
-        for a, b in combinations(self.names, 2):
-            for (own, here), (other, there) in product(antennas[a], antennas[b]):
-                distance = dist(here, there) + random.normal(0.0, sigma)
-                yield Range(a, b, now, max(distance, SHORTEST_RANGE_M), sigma, None, own, other)
-        for (tag, walker), robot in product(self._walkers.items(), self.names):
-            person, pose = self._loop.people[tag], walker.pose
-            height = (
-                antennas_of(self._loop.configuration, tag)[""][2] if tag in self._loop.configuration.antennas else 0
-            )
-            for own, here in antennas[robot] if now <= person.silent_after else ():
-                nlos_bias = 0.0 if person.on_helmet else float(body_bias(pose, np.array(here[:2]), random))
-                distance = dist(here, (*pose[:2], height)) + nlos_bias + random.normal(0.0, sigma)
-                yield Range(robot, tag, now, max(distance, SHORTEST_RANGE_M), sigma, None, own)
-
-    def _feasible(self, robot: str, v: float, omega: float) -> tuple[float, float]:
-        """Limit a command to the top speeds and the robot's turning radius."""
-        configuration = self._loop.configuration
-        v = min(max(v, -configuration.motion.maximum_speed), configuration.motion.maximum_speed)
-        limit = largest_turn_rate(configuration, robot, v)
-        return v, min(max(omega, -limit), limit)
+    def estimate(self, name: str, now: float, *, is_update: bool) -> Estimate:
+        """Return a robot's update or prediction at ``now`` seconds, with its permit."""
+        localizer = self._localizers[name]
+        estimate = localizer.update(now) if is_update else localizer.predict(now)
+        return self._issuers[name].attach(estimate, now, is_update=is_update)
 
 
-def _command(controller: Controller, estimate: Estimate) -> tuple[float, float]:
+def ask(controller: Controller, estimate: Estimate) -> tuple[float, float]:
+    """Return a controller's command. Raises ValueError unless it is a finite (v, omega)."""
     answer = controller(estimate)
     if np.shape(answer) != (2,) or not all(map(isfinite, answer)):
         raise ValueError(

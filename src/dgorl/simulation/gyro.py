@@ -20,18 +20,25 @@ class Gyro:
     """One robot's gyro. Each of its N samples measures the mean turn rate between two of its ``times`` (N + 1,)."""
 
     def __init__(self, scenario: Scenario, name: str) -> None:
+        self._scenario = scenario
+        self._name = name
+        self._random = random = scenario.generator(f"gyro {name}")
+        self._dropouts = scenario.generator(f"gyro dropouts {name}")
+        self._scale = 1.0 + random.normal(0.0, scenario.gyro_scale_error)
+        self._drawn = 0
+        self._draw(random.normal(0.0, scenario.gyro_bias))
+
+    def _draw(self, initial_bias: float) -> None:
+        """Draw the errors of the samples for the next duration of the scenario."""
+        scenario = self._scenario
         interval = 1.0 / scenario.gyro_rate
         count = ceil(scenario.duration * scenario.gyro_rate)
-        self.times: Array = np.arange(count + 1) / scenario.gyro_rate
-        self._name = name
-        random = scenario.generator(f"gyro {name}")
-        self._scale = 1.0 + random.normal(0.0, scenario.gyro_scale_error)
-        initial_bias = random.normal(0.0, scenario.gyro_bias)
-        drift, noise = random.normal(size=(count, 2)).T
+        self.times: Array = np.arange(self._drawn, self._drawn + count + 1) / scenario.gyro_rate
+        self._drawn += count
+        drift, noise = self._random.normal(size=(count, 2)).T
         self._bias = initial_bias + scenario.gyro_drift * sqrt(interval) * np.cumsum(drift)
         self._noise = scenario.gyro_noise / sqrt(interval) * noise
-        dropouts = scenario.generator(f"gyro dropouts {name}")
-        self._is_delivered = burst_numbers(dropouts, count, scenario.gyro_dropouts, DROPOUT_S / interval) == 0
+        self._is_delivered = burst_numbers(self._dropouts, count, scenario.gyro_dropouts, DROPOUT_S / interval) == 0
         self._taken = 0
 
     def measure(self, true_rates: Array) -> list[YawRate]:
@@ -46,7 +53,11 @@ class Gyro:
     def measure_until(self, stamp: float, true_rate: float) -> list[YawRate]:
         """Return the next samples that begin before ``stamp`` seconds, at a constant turn rate in rad/s."""
         count = int(self.times[:-1].searchsorted(stamp)) - self._taken
-        return self.measure(np.full(count, true_rate))
+        samples = self.measure(np.full(count, true_rate))
+        if stamp > self.times[-1] + 1e-9:  # A closed loop may run for any time.
+            self._draw(self._bias[-1])
+            samples += self.measure_until(stamp, true_rate)
+        return samples
 
 
 def yaw_rates(scenario: Scenario, name: str, turns: Array, stamps: Array) -> Iterator[YawRate]:

@@ -16,7 +16,8 @@ from dgorl.live.ros2.simulated_team import COMMAND_TIMEOUT_S, RANGE, TWIST
 from dgorl.measurements import Movement
 from dgorl.se2 import Array
 from dgorl.sensing.rest import motion_of
-from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
+from dgorl.simulation.closed_loop import ClosedLoop
+from dgorl.simulation.robots import SimulatedRobots
 from tests.ros2.nav2.site import measure_path
 
 STEP_S = 0.1

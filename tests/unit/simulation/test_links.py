@@ -14,9 +14,10 @@ from dgorl.logs.formats import open_log
 from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Range, Rssi
-from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
+from dgorl.simulation.closed_loop import ClosedLoop
 from dgorl.simulation.links import SHORTEST_RANGE_M, shadowing
 from dgorl.simulation.recording import simulate
+from dgorl.simulation.robots import SimulatedRobots
 from dgorl.simulation.scenario import Scenario
 
 

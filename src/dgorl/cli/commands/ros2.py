@@ -18,6 +18,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
+from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal, Optional
 
@@ -32,8 +33,9 @@ from dgorl.live.agent.json_logs import log_to_stderr
 
 if TYPE_CHECKING:
     from dgorl.live.ros2.middleware import Node
-    from dgorl.live.ros2.settings import BridgeSettings, Frames
+    from dgorl.live.ros2.settings import BridgeSettings, Frames, GuardSettings
     from dgorl.live.ros2.sim_clock import SimClock
+    from dgorl.live.team_file import TeamFile
     from dgorl.logs.bags.mapping import BagMap
 
 STOP_POLL_PERIOD_S = 0.05
@@ -92,6 +94,14 @@ class Options(RobotOptions):
     """The Python interpreter for the relay (default: /usr/bin/python3)."""
     speed_limit_topic: Annotated[str, arg(metavar="TOPIC")] = "speed_limit"
     """With --localizer, the topic for the speed limit. That never exceeds the last one of others on speed_limit."""
+    guard: Annotated[Optional[str], arg(metavar="TOPIC", help_behavior_hint="")] = None  # noqa: UP045
+    """Read the wanted velocity here, and publish on --guarded-topic the nearest one that keeps clear of the peers."""
+    guarded_topic: Annotated[str, arg(metavar="TOPIC")] = "cmd_vel"
+    """With --guard, the topic that the robot's base obeys."""
+    guard_stamped: bool = False
+    """With --guard, both topics have the type TwistStamped instead of Twist."""
+    deceleration: Annotated[float, arg(metavar="M/S2")] = 1.0
+    """With --guard, the deceleration that the robot's brakes always achieve."""
 
 
 _NOT_GIVEN = Path()
@@ -225,7 +235,30 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         detects_lifts=wants_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
         has_odometry_heights=team.configuration.heights_from_odometry and not has_height_topic(bag_map, options.robot),
         speed_limit_topic=options.speed_limit_topic,
+        guard=_guard_settings(options, team),
     )
+
+
+def _guard_settings(options: Options, team: TeamFile) -> GuardSettings | None:
+    from dgorl.live.ros2.live_map import ABSOLUTE_NAME, resolve
+    from dgorl.live.ros2.settings import GuardSettings
+
+    if options.guard is None:
+        for name in ("guarded_topic", "guard_stamped", "deceleration"):
+            if getattr(options, name) != getattr(Options, name):
+                raise ConfigurationError(f"--{name.replace('_', '-')} must come with --guard. Add that option.")
+        return None
+    wanted, guarded = (resolve(topic, options.namespace) for topic in (options.guard, options.guarded_topic))
+    if not (ABSOLUTE_NAME.fullmatch(wanted) and ABSOLUTE_NAME.fullmatch(guarded)) or wanted == guarded:
+        got = f"got {options.guard!r} and {options.guarded_topic!r}"
+        raise ConfigurationError(f"--guard and --guarded-topic must be two topics, such as wanted and cmd_vel; {got}")
+    if not 0 < options.deceleration < inf:
+        raise ConfigurationError(f"--deceleration must be a positive number in m/s², got {options.deceleration:g}")
+    if team.anchors_for(options.robot) is not None:
+        raise ConfigurationError(f"--guard needs odometry, which {options.robot} lacks. Leave it out.")
+    types = team.configuration.odometry
+    moves_sideways = types.get(options.robot, types.get("default")) == "omnidirectional"
+    return GuardSettings(wanted, guarded, options.guard_stamped, options.deceleration, moves_sideways)
 
 
 def _check_tolerance(options: Options) -> None:
@@ -239,9 +272,10 @@ def _check_tolerance(options: Options) -> None:
 
 
 def _check_permit_options(options: Options) -> None:
-    """Refuse the options that would protect nothing, because only a localizer publishes the permit."""
+    """Refuse the options that would protect nothing, because only a localizer and a guard use the permit."""
     for name in ("max_sigma", "robot_radius", "small_margin", "harmless_speed", "speed_limit_topic"):
-        if not options.localizer and getattr(options, name) != getattr(Options, name):
+        is_used = options.localizer or (options.guard is not None and name != "speed_limit_topic")
+        if not is_used and getattr(options, name) != getattr(Options, name):
             raise ConfigurationError(f"--{name.replace('_', '-')} must come with --localizer. Add that option.")
 
 
@@ -262,6 +296,7 @@ def _choose_frames(options: Options) -> Frames:
 
 def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
     """Run the agent in this process, with its inputs and outputs connected to the ROS 2 node."""
+    from dgorl.live.agent.predictions import CONTROL_RATE_HZ
     from dgorl.live.agent.process import Setup, run
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.protocol.journal.file import default_journal
@@ -283,7 +318,7 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
         journal_limit=options.journal_limit * 2**20,
         door=connect,
         pace=clock,
-        predict_rate=options.predict_rate,
+        predict_rate=options.predict_rate or (0.0 if settings.guard is None else CONTROL_RATE_HZ),
         permit=settings.permit,
     )
     run(setup)
@@ -291,8 +326,8 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
 
 def _feed_agent(endpoint: str, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
     """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT."""
+    from dgorl.live.agent.remote import RemoteAgent
     from dgorl.live.ros2.bridge import Bridge
-    from dgorl.live.ros2.remote import RemoteAgent
     from dgorl.runtime.resources import StopSignals
 
     with (
@@ -301,7 +336,7 @@ def _feed_agent(endpoint: str, settings: BridgeSettings, node: Node, *, subscrib
         closing(Bridge(settings, node, agent.send_line, subscribe_early=subscribe_early)) as bridge,
     ):
         agent.listen("estimate", bridge.estimate)
-        agent.listen("prediction", bridge.prediction)
+        agent.listen("prediction" if settings.guard is None else "control", bridge.prediction)
         while not stop.received:
             time.sleep(STOP_POLL_PERIOD_S)
 

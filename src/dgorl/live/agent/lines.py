@@ -158,7 +158,8 @@ class LocalSession:
 
     Input arrives on ``local/ROBOT/measurements``, with one or more JSON lines per message. ``take`` is called for each
     line from another thread and must not block. Output leaves on ``local/ROBOT/estimate``, ``local/ROBOT/prediction``
-    and ``local/ROBOT/errors``.
+    and ``local/ROBOT/errors``. ``local/ROBOT/control`` has predictions for a controller, which asks for them by
+    subscribing.
 
     Raises NetworkError if ``endpoint`` is in use or is not of the form ``tcp/127.0.0.1:PORT``.
     """
@@ -179,6 +180,7 @@ class LocalSession:
         self._session.declare_subscriber(f"local/{robot}/measurements", Callback(self._receive, indirect=False))
         self._estimate = self._session.declare_publisher(f"local/{robot}/estimate")
         self._prediction = self._session.declare_publisher(f"local/{robot}/prediction")
+        self._control = self._session.declare_publisher(f"local/{robot}/control")
         self._errors = self._session.declare_publisher(f"local/{robot}/errors")
 
     def estimate(self, line: bytes) -> None:
@@ -188,6 +190,15 @@ class LocalSession:
     def prediction(self, line: bytes) -> None:
         """Publish a JSON line with the latest estimate, propagated to the current time."""
         self._prediction.put(line)
+
+    @property
+    def has_controller(self) -> bool:
+        """Whether a program has asked for predictions."""
+        return bool(self._control.matching_status.matching)  # type: ignore[attr-defined]
+
+    def control(self, line: bytes) -> None:
+        """Publish a prediction for the programs that have asked for them."""
+        self._control.put(line)
 
     def error(self, line: bytes) -> None:
         """Publish an error line in response to a bad input line."""

@@ -21,7 +21,7 @@ from dgorl.live.agent.hangup import Hangup
 from dgorl.live.agent.json_logs import log_repeats
 from dgorl.live.agent.late_clock import inherit
 from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, LocalSession, port_of
-from dgorl.live.agent.predictions import PredictionPublisher
+from dgorl.live.agent.predictions import CONTROL_RATE_HZ, PredictionPublisher
 from dgorl.live.agent.robot_clock import MachineClock, Pace
 from dgorl.live.agent.schedule import Schedule
 from dgorl.live.agent.standby import Standby
@@ -135,7 +135,8 @@ class _Process:
         self._may_retry_join = self._has_join_failed = False
         self._clock_step = -inf, 0.0
         self._retired_epochs: set[int] = set()
-        self._predictions = PredictionPublisher(setup.predict_rate, self.now, self._publish_prediction)
+        rate_hz = setup.predict_rate or (0.0 if setup.local is None else CONTROL_RATE_HZ)
+        self._predictions = PredictionPublisher(rate_hz, self.now, self._publish_prediction, self._needs_predictions)
 
     def run(self) -> None:
         try:
@@ -286,7 +287,6 @@ class _Process:
         setup = self.setup
         end = inf if setup.until is None else setup.until
         schedule = Schedule(agent, self.rate, end)
-        poll_s = self._choose_poll_interval()
         with self._standby.serving(lambda: self._exchange(agent, schedule)):
             while not (self.stop.received or self.needs_exec) and not schedule.is_over(self.now(), setup.settle):
                 if self.hangup.take():
@@ -305,7 +305,8 @@ class _Process:
                 self.event_log.check(agent)
                 if (self.interfaces.watched or self._has_join_failed) and time.monotonic() >= self._network_at:
                     self._check_interfaces(self.network)
-                time.sleep(min(poll_s, max(schedule.next_work - self.now(), 0.0) / self.rate))
+                until_work_s = max(schedule.next_work - self.now(), 0.0) / self.rate
+                time.sleep(min(self._choose_poll_interval(), until_work_s))
         self._take_lines(agent)
         self._predictions.close()
         last = min(self.now(), end)
@@ -317,7 +318,7 @@ class _Process:
 
     def _choose_poll_interval(self) -> float:
         """Return the longest pause of the main loop in real seconds."""
-        is_prompt = self.setup.predict_rate > 0 or self.setup.team.configuration.distribution != "gossip"
+        is_prompt = self._needs_predictions() or self.setup.team.configuration.distribution != "gossip"
         interval = PROMPT_POLL_INTERVAL_S if is_prompt or self.rate > 1 else POLL_INTERVAL_S
         return max(min(interval, interval * 10 / self.rate), SHORTEST_POLL_INTERVAL_S)
 
@@ -411,7 +412,14 @@ class _Process:
         if self.local is not None:
             self.local.estimate(line)
 
+    def _needs_predictions(self) -> bool:
+        return self.setup.predict_rate > 0 or (isinstance(self.local, LocalSession) and self.local.has_controller)
+
     def _publish_prediction(self, line: bytes) -> None:
+        if isinstance(self.local, LocalSession):
+            self.local.control(line)
+        if not self.setup.predict_rate:
+            return
         self.out.write(line)
         if self.local is not None:
             self.local.prediction(line)

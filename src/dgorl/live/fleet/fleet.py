@@ -15,6 +15,7 @@ from functools import cached_property
 from itertools import groupby
 from pathlib import Path
 from statistics import median
+from types import MappingProxyType
 from typing import Any
 
 from dgorl.configuration import Configuration, supplied_settings
@@ -184,21 +185,30 @@ def prepare(fleet: Fleet) -> None:
     """Write the keys, ``team.yaml`` and the fault file into the fleet's folder, which must be new or empty."""
     folder = fleet.folder
     folder.mkdir(parents=True, exist_ok=True)
-    keys = {robot: make_key(folder / f"{robot}.key", robot).public for robot in fleet.log.robots}
-    ports = _free_ports(len(keys))
-    team = {
-        "team": "fleet",
-        "robots": {robot: {"key": key} for robot, key in keys.items()},
-        "start": {robot: list(start.pose) for robot, start in fleet.starts.items()},
-        "start_stamp": {robot: start.stamp for robot, start in fleet.starts.items()} or None,
-        "transport": {"addresses": {r: f"tcp/127.0.0.1:{port}" for r, port in zip(keys, ports, strict=True)}},
-        **({"substep": fleet.substep} if fleet.substep else {}),
-        **supplied_settings(fleet.configuration),
-    }
-    text = yaml_text(team)
-    (folder / "team.yaml").write_text(text, encoding="utf-8")
+    ports = dict(zip(fleet.log.robots, find_free_ports(len(fleet.log.robots)), strict=True))
+    write_team(folder, ports, fleet.configuration, fleet.starts, fleet.substep)
     if fleet.faults is not None:
         fleet.faults.write(folder / "faults.json")
+
+
+def write_team(
+    folder: Path,
+    ports: Mapping[str, int],
+    configuration: Configuration,
+    starts: Mapping[str, Start] = MappingProxyType({}),
+    substep: float = 0.0,
+) -> None:
+    """Write the keys and ``team.yaml`` of robots that listen on these ports of loopback."""
+    team = {
+        "team": "fleet",
+        "robots": {robot: {"key": make_key(folder / f"{robot}.key", robot).public} for robot in ports},
+        "start": {robot: list(start.pose) for robot, start in starts.items()},
+        "start_stamp": {robot: start.stamp for robot, start in starts.items()} or None,
+        "transport": {"addresses": {robot: f"tcp/127.0.0.1:{port}" for robot, port in ports.items()}},
+        **({"substep": substep} if substep else {}),
+        **supplied_settings(configuration),
+    }
+    (folder / "team.yaml").write_text(yaml_text(team), encoding="utf-8")
 
 
 Due = Event | tuple[str, bytes]
@@ -216,7 +226,7 @@ def in_order(fleet: Fleet) -> list[tuple[float, Due]]:
             epochs[robot] = measurement.epoch
             if measurement.epoch != before:
                 due.append((stamp, 1, (robot, line_of(Moved(pace.to_robot(measurement.start))))))
-        due.append((stamp, 1, (robot, line_of(_on_clock(measurement, pace)))))
+        due.append((stamp, 1, (robot, line_of(on_clock(measurement, pace)))))
     return [(stamp, what) for stamp, _, what in sorted(due, key=lambda item: item[:2])]
 
 
@@ -243,7 +253,7 @@ def author(measurement: Measurement) -> str:
     return robots_of(measurement)[0]
 
 
-def _on_clock(measurement: Measurement, pace: RecordingClock) -> Measurement:
+def on_clock(measurement: Measurement, pace: RecordingClock) -> Measurement:
     """Return a measurement with its timestamps converted to the robot's clock."""
     names = ("start", "end") if isinstance(measurement, Odometry | Displacement) else ("stamp",)
     stamps: dict[str, Any] = {name: pace.to_robot(getattr(measurement, name)) for name in names}
@@ -257,7 +267,8 @@ def wait(stamp: float, fleet: Fleet, at: float) -> None:
         time.sleep(remaining)
 
 
-def _free_ports(count: int) -> list[int]:
+def find_free_ports(count: int) -> list[int]:
+    """Return different TCP ports on loopback that are free now."""
     sockets = [socket.socket() for _ in range(count)]
     try:
         for probe in sockets:

@@ -1,8 +1,8 @@
 """Join a robot's ROS 2 inputs and outputs to its agent.
 
 The agent runs in the same process (:attr:`dgorl.live.agent.process.Setup.door`) or in another one
-(:mod:`dgorl.live.ros2.remote`). In both cases it takes and produces JSON lines. Discovery and publishing have their own
-threads, so that a slow network never delays the agent.
+(:mod:`dgorl.live.agent.remote`). In both cases it takes and produces JSON lines. Discovery and publishing have their
+own threads, so that a slow network never delays the agent.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from functools import partial
 from dgorl.errors import DgorlError
 from dgorl.live.agent.sensor_lines import dock_line
 from dgorl.live.ros2 import sim_clock
+from dgorl.live.ros2.command_guard import CommandGuard
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.middleware import Node
@@ -26,6 +27,7 @@ from dgorl.live.telemetry.report import Prediction, Report, read_prediction, rea
 from dgorl.measurements import WORLD
 
 DISCOVERY_PERIOD_S = 0.3
+GUARD_PERIOD_S = 0.05
 QUEUE_LENGTH = 4
 """If more estimates than this wait to be published, the oldest is dropped."""
 DISTRIBUTIONS_WITHOUT_PERMIT = ("dashing", "eloquent", "foxy", "galactic", "humble", "iron")
@@ -48,8 +50,11 @@ class Bridge:
         if settings.is_localizer:
             _warn_of_ignored_permit()
         self._inputs = Inputs(settings, node, send_line, subscribe_early=subscribe_early)
+        self._guard: CommandGuard | None = None
         try:
             self._outputs = Outputs(settings, node, self._inputs)
+            if settings.guard is not None:
+                self._guard = CommandGuard(settings, settings.guard, node, self._outputs.prefix + "guard")
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
 
@@ -75,6 +80,8 @@ class Bridge:
         loops: list[Callable[[], None]] = [self._discover, self._publish]
         if self._outputs.map_outputs is not None:
             loops.append(partial(self._renew_transform, self._outputs.map_outputs))
+        if self._guard is not None:
+            loops.append(partial(self._check_commands, self._guard))
         self._threads = [threading.Thread(target=run, daemon=True) for run in loops]
         for thread in self._threads:
             thread.start()
@@ -82,6 +89,8 @@ class Bridge:
     def estimate(self, line: bytes) -> None:
         """Queue one of the agent's estimates for publishing. This never blocks."""
         report = read_report(line)
+        if self._guard is not None:
+            self._guard.take_update(line)
         if not self._known_peers.issuperset(names := [*report.peers, *report.present]):
             self._known_peers.update(names)
             self._has_new_peer.set()
@@ -92,6 +101,8 @@ class Bridge:
 
     def prediction(self, line: bytes) -> None:
         """Queue a prediction for publishing. It replaces one that is still waiting, and never blocks."""
+        if self._guard is not None:
+            self._guard.take_prediction(line)
         self._predictions.append(read_prediction(line))
         self._has_output.set()
 
@@ -116,6 +127,13 @@ class Bridge:
             except RuntimeError as error:
                 log.error("cannot publish the transform", extra={"fields": {"why": str(error)}})
 
+    def _check_commands(self, guard: CommandGuard) -> None:
+        while not self._closed.wait(GUARD_PERIOD_S):
+            try:
+                guard.check()
+            except RuntimeError as error:
+                log.error("cannot publish a guarded command", extra={"fields": {"why": str(error)}})
+
     def _discover(self) -> None:
         while not self._closed.is_set():
             try:
@@ -129,6 +147,8 @@ class Bridge:
             self._closed.wait(DISCOVERY_PERIOD_S)
 
     def _is_needed(self, topic: str) -> bool:
+        if (guard := self._settings.guard) is not None and topic in (guard.input, guard.output):
+            return True
         return topic == sim_clock.TOPIC or topic.startswith(self._outputs.prefix) or self._inputs.is_needed(topic)
 
     def _publish(self) -> None:

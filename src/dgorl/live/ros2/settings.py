@@ -52,6 +52,17 @@ NAV2_FRAMES = Frames("base_link", "odom", MAP_FRAME)
 
 
 @dataclass(frozen=True)
+class GuardSettings:
+    """The absolute topics of the wanted and the guarded commands, and the robot's ``deceleration`` in m/s²."""
+
+    input: str
+    output: str
+    is_stamped: bool = False
+    deceleration: float = 1.0
+    moves_sideways: bool = False
+
+
+@dataclass(frozen=True)
 class BridgeSettings:
     """The settings of a :class:`dgorl.live.ros2.bridge.Bridge`."""
 
@@ -97,6 +108,7 @@ class BridgeSettings:
     has_odometry_heights: bool = False
     """Whether the z of the robot's odometry is its height."""
     speed_limit_topic: str = NAV2_SPEED_LIMIT_TOPIC
+    guard: GuardSettings | None = None
 
     @property
     def transform_tolerance(self) -> float:

@@ -21,7 +21,8 @@ from dgorl.live.ros2.simulated_amcl import SimulatedAmcl
 from dgorl.logs.bags.mapping import MAP_FRAME
 from dgorl.measurements import WORLD, Displacement, Movement, Range
 from dgorl.se2 import Array
-from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
+from dgorl.simulation.closed_loop import ClosedLoop
+from dgorl.simulation.robots import SimulatedRobots
 
 RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
 LEADER = "r1"

@@ -18,13 +18,13 @@ from dgorl.measurements import Measurement
 from dgorl.permit.issuer import PermitIssuer
 from dgorl.permit.settings import PermitSettings
 from dgorl.se2 import Array
-from dgorl.simulation.closed_loop import ClosedLoop, SimulatedRobots
 from dgorl.simulation.fixes import IndoorFixes
 from dgorl.simulation.floors.driver import Drive, Driver
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.gyro import Gyro
 from dgorl.simulation.radios import RadioModel, SimulatedRadios
 from dgorl.simulation.recording import declare_settings, draw_known_start
+from dgorl.simulation.robots import SimulatedRobots, World
 from dgorl.simulation.scenario import Scenario
 
 
@@ -45,7 +45,7 @@ class SteeredTeam:
         names = scenario.names
         self._poses = [floor.docks]
         self._motion = Motion(maximum_speed=max(scenario.speed, Motion.maximum_speed))
-        loop = ClosedLoop(
+        world = World(
             dict(zip(names, floor.docks.tolist(), strict=True)),
             Configuration(motion=self._motion),
             seed=scenario.seed,
@@ -54,7 +54,7 @@ class SteeredTeam:
             response_time=0.0,  # The drivers limit the acceleration.
             execution_noise=0.0,
         )
-        self._bases = SimulatedRobots(loop)
+        self._bases = SimulatedRobots(world)
         self._gyros = [Gyro(scenario, name) for name in names]
         self._fixes = [IndoorFixes(scenario, name, dock) for name, dock in zip(names, floor.docks, strict=True)]
         anchors = {name: (*at, scenario.anchor_height) for name, at in floor.anchors.items()}

@@ -12,6 +12,9 @@ from zenoh.handlers import Callback
 from dgorl.live.agent.lines import port_of
 from dgorl.live.transport.zenoh import NetworkError, open_session
 
+RECONNECTION = {"period_init_ms": 200, "period_max_ms": 500, "period_increase_factor": 2}
+"""By default, Zenoh waits for up to 4 s before it looks for a restarted agent."""
+
 
 class RemoteAgent:
     """Sends measurements to an agent and receives its estimates.
@@ -21,7 +24,12 @@ class RemoteAgent:
 
     def __init__(self, robot: str, endpoint: str) -> None:
         port_of(endpoint)
-        settings = {"mode": "client", "connect/endpoints": [endpoint], "scouting/multicast/enabled": False}
+        settings: dict[str, object] = {
+            "mode": "client",
+            "connect/endpoints": [endpoint],
+            "scouting/multicast/enabled": False,
+        }
+        settings["connect/retry"] = RECONNECTION
         try:
             self._session = open_session(settings)
         except NetworkError as error:
@@ -29,7 +37,14 @@ class RemoteAgent:
         self._robot, self._lock, self._is_open = robot, Lock(), True
         self._measurements = self._session.declare_publisher(f"local/{robot}/measurements")
 
-    def listen(self, output: Literal["estimate", "prediction"], callback: Callable[[bytes], None]) -> None:
+    @property
+    def is_listening(self) -> bool:
+        """Whether the agent of this robot is connected now."""
+        return bool(self._measurements.matching_status.matching)  # type: ignore[attr-defined]
+
+    def listen(
+        self, output: Literal["estimate", "prediction", "control", "errors"], callback: Callable[[bytes], None]
+    ) -> None:
         """Pass each line of one of the agent's outputs to ``callback`` in another thread."""
 
         def receive(sample: zenoh.Sample) -> None:

@@ -1,0 +1,32 @@
+"""Why the guard has changed a command."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from dgorl.runtime.backports import StrEnum
+
+
+class InterventionCause(StrEnum):
+    """What made the guard change a command."""
+
+    INVALID_COMMAND = "invalid_command"
+    STALE_ESTIMATE = "stale_estimate"
+    PERMIT = "permit"
+    NO_WORLD_POSE = "no_world_pose"
+    BOUNDARY = "boundary"
+    PEER = "peer"
+    UNLOCATED_PEER = "unlocated_peer"
+    SILENT_PEER = "silent_peer"
+
+
+@dataclass(frozen=True)
+class Intervention:
+    """A change of a command. ``cause`` is stable between releases, and ``reason`` explains it in words.
+
+    ``peer`` names the peer that was in the way, if any.
+    """
+
+    cause: InterventionCause
+    reason: str
+    peer: str | None = None

@@ -1,0 +1,131 @@
+"""Obstacles with an uncertain bearing, and the speeds that they allow in each direction."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import exp, inf, sqrt, tau
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.tuning import TUNING
+from dgorl.se2 import Array
+
+ANGLES: Array = np.concatenate([np.arange(24), np.arange(-24, 0)]) * tau / 48
+"""The directions of travel that are compared, in radians from that of the wanted velocity."""
+AHEAD = 0
+BEHIND = len(ANGLES) // 2
+_RAYS = np.exp(1j * ANGLES)
+_TURNS = np.array([_RAYS.real, _RAYS.imag])
+_DOUBLE_TURNS = np.array([np.cos(2 * ANGLES), np.sin(2 * ANGLES)]) / 2
+_TINY = 1e-9
+
+_SUBJECTS = {
+    InterventionCause.BOUNDARY: "the boundary is",
+    InterventionCause.PEER: "{} is",
+    InterventionCause.UNLOCATED_PEER: "{} is not located, and by its ranges",
+    InterventionCause.SILENT_PEER: "{} has fallen silent, and was left",
+}
+
+
+class Obstacle(NamedTuple):
+    """Something to keep clear of, in the robot's frame."""
+
+    cause: InterventionCause
+    name: str | None
+    distance: float
+    """From the robot's center to its center, in meters."""
+    radius: float
+    """The distance that the robot must keep, with the margin."""
+    direction: complex
+    """The mean of exp(iβ) over its possible bearings β. It is short if the bearing is uncertain."""
+    axis: complex
+    """The mean of exp(2iβ), which tells two mirrored bearings from an unknown one."""
+    velocity: complex = 0j
+    """Its mean velocity over the ground, in m/s."""
+    approach: float = 0.0
+    """The speed in m/s at which it may be coming toward the robot."""
+    top_speed: float = inf
+    """The speed that it allows in any direction, in case its bearing is wrong."""
+
+    @staticmethod
+    def at(
+        cause: InterventionCause,
+        name: str | None,
+        distance: float,
+        radius: float,
+        ray: complex,
+        variance: float,
+        velocity: complex = 0j,
+        approach: float = 0.0,
+    ) -> Obstacle:
+        """Return an obstacle whose bearing is normal around the unit vector ``ray``, with a ``variance`` in rad²."""
+        direction = ray * exp(-variance / 2)
+        return Obstacle(cause, name, distance, radius, direction, ray * ray * exp(-2 * variance), velocity, approach)
+
+    def explain(self) -> Intervention:
+        """Return the intervention that this obstacle causes."""
+        subject = _SUBJECTS[self.cause].format(self.name)
+        return Intervention(self.cause, f"{subject} {abs(self.distance):.2f} m away", self.name)
+
+
+class Brakes(NamedTuple):
+    """How a robot stops: after ``reaction_s``, and with a ``deceleration`` in m/s²."""
+
+    deceleration: float
+    reaction_s: float
+
+    def distance(self, speed: float) -> float:
+        """Return the stopping distance in meters from a speed in m/s."""
+        return speed * (self.reaction_s + speed / (2 * self.deceleration))
+
+    def speed(self, room: float) -> float:
+        """Return the speed in m/s from which the robot stops within ``room`` meters."""
+        lag = self.deceleration * self.reaction_s
+        return sqrt(lag * lag + 2 * self.deceleration * max(room, 0.0)) - lag
+
+
+def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: complex, blocked_s: float) -> Array:
+    """Return the speed (K, D) in m/s that each obstacle allows along ``ANGLES`` from the unit vector ``forward``.
+
+    The part of the speed that leads toward an obstacle must leave room for both to stop. A robot that has been
+    blocked for ``blocked_s`` may creep in more and more directions, because its peers may be waiting too.
+    """
+    impatience = min(TUNING.impatience * max(blocked_s - TUNING.patience_s, 0.0), TUNING.largest_impatience)
+    rows = []
+    for each in obstacles:
+        direction = each.direction / forward
+        axis = each.axis / (forward * forward)
+        depth = each.radius - each.distance
+        allowed = brakes.speed(-depth - brakes.distance(each.approach))
+        retreat = min(max(TUNING.retreat_gain * depth, 0.0), TUNING.largest_retreat)
+        creep = 0.0 if each.cause in (InterventionCause.PEER, InterventionCause.BOUNDARY) else TUNING.creep_speed
+        creep_cosine = TUNING.creep_cosine + impatience - retreat * abs(direction)
+        moments = direction.real, direction.imag, axis.real, axis.imag
+        rows.append((*moments, allowed + _TINY, retreat, creep, creep_cosine, each.top_speed))
+    table = np.array(rows)
+    allowed_speeds, retreats, creeps, creep_cosines, top_speeds = table[:, 4:].T[:, :, None]
+    cosine = table[:, :2] @ _TURNS
+    variance = 0.5 + table[:, 2:4] @ _DOUBLE_TURNS - cosine * cosine
+    closing = cosine + TUNING.bearing_sigmas * np.sqrt(np.abs(variance)) + retreats
+    limits = allowed_speeds / np.minimum(np.maximum(closing, _TINY**2), 1.0)
+    limits = np.maximum(limits, creeps * (cosine < creep_cosines))
+    found: Array = np.minimum(limits, top_speeds)
+    return found
+
+
+def find_threats(obstacles: Sequence[Obstacle], speed: float, forward: complex) -> Array:
+    """Return how soon and how squarely each direction at a ``speed`` in m/s meets each obstacle, from 0 to 1 (K, D)."""
+    rows = []
+    for each in obstacles:
+        certainty = abs(each.direction)
+        position = each.direction / max(certainty, _TINY) * max(each.distance, _TINY) / forward
+        radius = min(each.radius + TUNING.detour_gap_m, abs(position) + _TINY)
+        rows.append((position, each.velocity / forward, radius, certainty**2))
+    positions, velocities, radii, weights = np.array(rows).T[:, :, None]
+    relative = speed * _RAYS - velocities
+    soonest = (positions * relative.conj()).real / (np.abs(relative) ** 2 + _TINY)
+    miss = np.abs(positions - relative * np.minimum(np.maximum(soonest, 0.0), TUNING.horizon_s))
+    threats: Array = weights.real * np.minimum(np.maximum(2.5 - 2.5 * miss / radii.real, 0.0), 1.0)
+    return threats

@@ -1,0 +1,76 @@
+"""The ranges to one peer, without single outliers and without the sudden excess that a reflection adds."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable
+from math import exp, inf, isfinite
+
+from dgorl.guard.tuning import TUNING
+
+SAME_TIME_S = 2e-3
+"""Two timestamps of one measurement differ by less than this, although estimated clocks are corrected in between."""
+
+
+class RangeHistory:
+    """Follows the distance to a peer, which cannot change faster than the two robots move.
+
+    A range that grows faster has gained an excess. That is subtracted until the range falls back, or it has faded.
+    """
+
+    def __init__(self) -> None:
+        self.stamp = -inf
+        """The time of the newest range in seconds."""
+        self.distance = inf
+        """In meters."""
+        self._last: deque[float] = deque(maxlen=3)
+        self._excess = 0.0
+        self._travel_m = 0.0
+        self._lag_m = 0.0
+        """The travel of both robots since the newest range, and between the last two."""
+        self._lowest = -inf
+        self._highest = inf
+        """The bounds that the motion puts on the next range."""
+
+    @property
+    def present_distance(self) -> float:
+        """The distance in meters if half of the travel since the newest range has led closer."""
+        return max(self.distance - self._travel_m / 2, 0.0)
+
+    def move(self, travel_m: float, elapsed_s: float) -> None:
+        """Note that the two robots have together traveled this far."""
+        travel_m += TUNING.unexplained_speed * elapsed_s
+        self._travel_m += travel_m
+        self._lowest -= travel_m
+        self._highest += travel_m
+        self._excess *= exp(-elapsed_s / TUNING.excess_s)
+
+    def take(self, ranges: Iterable[tuple[float, float]], now: float, lever_arm: float) -> float | None:
+        """Take ranges with their ages at ``now`` seconds. Return the corrected mean of the new ones, if any."""
+        total = 0.0
+        count = 0
+        since = self.stamp + SAME_TIME_S
+        for age, distance in ranges:
+            if now - age > since and isfinite(distance):
+                if now - age - self.stamp > TUNING.silence_s:
+                    self._last.clear()
+                self._last.append(distance)
+                self.stamp = now - age
+                total += distance
+                count += 1
+        if not count:
+            return None
+        median = sorted(self._last)[(len(self._last) - 1) // 2]
+        noise = TUNING.range_sigma_m + lever_arm
+        # The median lags, so a shorter range counts at once, as far as the motion explains it.
+        lowest = min(median, self._lowest - self._lag_m)
+        newest = max(self._last[-1], lowest)
+        self._lag_m = self._travel_m
+        self._travel_m = 0.0
+        surplus = max(median - noise - self._highest, 0.0)
+        deficit = max(self._lowest - median - noise, 0.0)
+        self._excess = min(max(self._excess + surplus - deficit, 0.0), TUNING.largest_excess_m)
+        self._highest = min(self._highest + surplus, median)
+        self._lowest = max(self._lowest - deficit, median)
+        self.distance = max(min(median, newest) - self._excess, 0.0)
+        return max(min(max(total / count, lowest), median + noise) - self._excess, 0.0)

@@ -1,0 +1,63 @@
+"""Keeps the newest of an agent's lines as an ``Estimate`` that knows its age."""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import NamedTuple
+
+from dgorl.estimate import Estimate
+from dgorl.live.telemetry.written import read_estimate
+from dgorl.runtime.deferred import changed
+
+OUTDATED_S = 1.0
+"""An estimate that has stayed for this long yields to any other, because the clock may have been set back."""
+_OF_UPDATES = ("rejected", "clocks", "calibration", "faults")
+"""Prediction lines lack these fields."""
+
+
+class _Received(NamedTuple):
+    estimate: Estimate
+    at: float
+    """The time on the monotonic clock, in seconds."""
+
+
+class NewestEstimate:
+    """Any thread may use it. The methods that take a line raise DgorlError if that holds no estimate."""
+
+    def __init__(self) -> None:
+        self._update: Estimate | None = None
+        self._newest: _Received | None = None
+        self._taking = threading.Lock()
+
+    def take_update(self, line: bytes) -> None:
+        """Take an estimate line."""
+        estimate = read_estimate(line)
+        if estimate.calibration is None and self._update is not None:  # Only every tenth line has it.
+            estimate = changed(estimate, calibration=self._update.calibration)
+        self._update = estimate
+        self._offer(estimate)
+
+    def take_prediction(self, line: bytes) -> None:
+        """Take a prediction line."""
+        estimate = read_estimate(line)
+        if (update := self._update) is not None:
+            estimate = changed(estimate, **{name: getattr(update, name) for name in _OF_UPDATES})
+        self._offer(estimate)
+
+    def get(self) -> Estimate | None:
+        """Return the estimate with its present age, and without the maneuvers and the permit that have ended since."""
+        if (newest := self._newest) is None:
+            return None
+        estimate = newest.estimate
+        age = estimate.age + time.monotonic() - newest.at
+        permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
+        maneuvers = {name: each for name, each in estimate.maneuvers.items() if each.duration > age}
+        return changed(estimate, age=age, permit=permit, maneuvers=maneuvers)
+
+    def _offer(self, estimate: Estimate) -> None:
+        with self._taking:
+            now = time.monotonic()
+            newest = self._newest
+            if newest is None or estimate.stamp >= newest.estimate.stamp or now - newest.at > OUTDATED_S:
+                self._newest = _Received(estimate, now)

@@ -1,0 +1,98 @@
+"""What can befall the robots of a closed loop, and the limits of their wheels. Times are seconds of the simulation."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import inf, isfinite
+from numbers import Real
+
+import numpy as np
+
+from dgorl.errors import ConfigurationError
+from dgorl.se2 import Array
+
+
+def _expect_time(owner: object, **values: float) -> None:
+    for name, value in values.items():
+        if not isinstance(value, Real) or not 0 <= float(value) < inf:
+            raise ConfigurationError(f"{type(owner).__name__}: {name} must be at least 0 seconds, got {value!r}")
+
+
+@dataclass(frozen=True)
+class Outage:
+    """The network fails ``at`` this time for ``duration`` seconds.
+
+    Each robot then has only its own odometry and its own ranges. It receives the rest afterward.
+    """
+
+    at: float
+    duration: float
+
+    def __post_init__(self) -> None:
+        _expect_time(self, at=self.at, duration=self.duration)
+
+
+@dataclass(frozen=True)
+class PowerLoss:
+    """A ``robot`` dies ``at`` this time, and brakes. If its ``radio_answers``, its peers keep their ranges."""
+
+    robot: str
+    at: float
+    radio_answers: bool = False
+
+    def __post_init__(self) -> None:
+        _expect_time(self, at=self.at)
+
+
+@dataclass(frozen=True)
+class Kidnapping:
+    """A ``robot`` is carried to a true ``pose`` (x, y, theta) ``at`` this time, which none of its sensors notices.
+
+    If that ``is_reported``, the estimator is told, as by ``moved`` on a real robot.
+    """
+
+    robot: str
+    at: float
+    pose: Sequence[float]
+    is_reported: bool = False
+
+    def __post_init__(self) -> None:
+        _expect_time(self, at=self.at)
+        if np.shape(self.pose) != (3,) or not all(isinstance(x, Real) and isfinite(x) for x in self.pose):
+            raise ConfigurationError(f"Kidnapping: pose must be a finite (x, y, theta), got {self.pose!r}")
+
+
+Trouble = Outage | PowerLoss | Kidnapping
+
+
+@dataclass(frozen=True)
+class Wheels:
+    """The limits of a differential drive. The defaults are those of a small indoor robot."""
+
+    acceleration: float = 1.0
+    """In m/s². It also limits braking."""
+    turn_acceleration: float = 4.0
+    """In rad/s²."""
+    top_speed: float = 1.0
+    """Of each wheel, in m/s. A command that needs more is slowed down along its arc."""
+    track: float = 0.3
+    """The distance between the wheels, in meters."""
+    least_speed: float = 0.0
+    """A robot does not move if both wheels would be slower than this, in m/s."""
+
+    def __post_init__(self) -> None:
+        for name, value in vars(self).items():
+            if not isinstance(value, Real) or not (0 < float(value) < inf or (name == "least_speed" and value == 0)):
+                raise ConfigurationError(f"Wheels: {name} must be a positive number, got {value!r}")
+
+    def saturate(self, commands: Array) -> Array:
+        """Return the speeds and turn rates (N, 2) that the wheels can hold."""
+        fastest = np.abs(commands) @ [1.0, self.track / 2]
+        shares = np.where(fastest < self.least_speed, 0.0, self.top_speed / np.maximum(fastest, self.top_speed))
+        return np.asarray(commands * shares[:, None])
+
+    def limit_change(self, changes: Array, seconds: float) -> Array:
+        """Return the part of some changes of speed and turn rate (N, 2) that is possible in this time."""
+        most = np.array([self.acceleration, self.turn_acceleration]) * seconds
+        return np.asarray(np.clip(changes, -most, most))
