@@ -293,6 +293,7 @@ class Limits:
     """A box [x_min, y_min, x_max, y_max] in the world frame that contains all robots. It needs known initial poses."""
 
 
+@restorable
 @dataclass(frozen=True)
 class Maneuvers:
     """The maneuvers that help the team to localize itself. They never exceed the top speeds under `motion`."""
@@ -314,6 +315,8 @@ class Maneuvers:
     """The team's robot that a formation follows, and that never weaves. Null selects the first name alphabetically."""
     turning_radius: float | None = None
     """Least turning radius of a maneuver, in meters. Null is 1 for `ackermann` robots and 0 for others."""
+    radius: float = 3.0
+    """The maneuvers that start a team keep each robot within this many meters of where it was switched on."""
 
 
 @restorable
@@ -461,6 +464,7 @@ class Configuration:
             "maneuvers.clearance must be at least 0": self.maneuvers.clearance >= 0,
             "maneuvers.warning must be in (0, 1]": 0 < self.maneuvers.warning <= 1,
             "maneuvers.turning_radius must be at least 0": (self.maneuvers.turning_radius or 0) >= 0,
+            "maneuvers.radius must be positive": self.maneuvers.radius > 0,
             "maneuvers.weave must be positive": self.maneuvers.weave > 0,
             "motion scales must be positive": min(self.motion.linear_scale, self.motion.angular_scale) > 0,
         }

@@ -266,7 +266,10 @@ def test_maneuvers_respect_the_turning_radius(starts: dict, settings: dict, radi
     maneuvers = localizer_of(rigid_team(starts, 8.0), **settings).update(7.0).maneuvers
     assert maneuvers.keys() == radii.keys()
     assert all(abs(m.v) >= radii[name] * abs(m.omega) - 1e-9 for name, m in maneuvers.items())
-    assert radii["r1"] or abs(maneuvers["r1"].omega) > abs(maneuvers["r1"].v)
+    if starts["r2"][0] == 0.5 and not radii["r1"]:  # It creeps away from the car.
+        assert (abs(maneuvers["r1"].v), maneuvers["r1"].omega, maneuvers["r2"].v) == (0.04, 0.0, 0.0)
+    else:
+        assert radii["r1"] or abs(maneuvers["r1"].omega) > abs(maneuvers["r1"].v)
 
 
 def test_a_weave_respects_the_turning_radius() -> None:
@@ -295,11 +298,11 @@ def test_cars_that_steer_toward_each_other_drive_back_and_are_located() -> None:
     assert result.closest > Maneuvers().clearance
 
 
-@pytest.mark.parametrize("odometry", ["ackermann", "differential"])
-def test_robots_that_are_too_close_to_drive_must_be_moved_apart(odometry: str) -> None:
+@pytest.mark.parametrize(("odometry", "speed"), [("ackermann", 0.0), ("differential", 0.04)])
+def test_of_two_robots_that_are_too_close_one_creeps_unless_they_are_cars(odometry: str, speed: float) -> None:
     starts = {"r1": (0.0, 0.0, 0.0), "r2": (0.5, 0.0, 0.0)}
     estimate = localizer_of(rigid_team(starts, 13.0), odometry={"default": odometry}).update(12.0)
-    assert [maneuver.v for maneuver in estimate.maneuvers.values()] == [0.0, 0.0]
+    assert [abs(maneuver.v) for maneuver in estimate.maneuvers.values()] == [0.0, speed]
     assert estimate["r2"].resolve_by.endswith("move them apart")
 
 

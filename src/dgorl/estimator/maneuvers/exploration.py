@@ -13,7 +13,8 @@ from math import radians
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.maneuvers.paths import Path, arcs, distances_along, positions
+from dgorl.estimator.maneuvers.paths import Path, Trail, arcs, distances_along, positions
+from dgorl.estimator.maneuvers.radius import confine
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, sigma_points
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.store.segments import SegmentKey
@@ -57,11 +58,11 @@ def initial_circles(situation: Situation, movers: Sequence[SegmentKey]) -> dict[
 
 
 def plan_exploration(
-    situation: Situation, unresolved: Sequence[Pair], movers: Sequence[SegmentKey]
+    situation: Situation, unresolved: Sequence[Pair], movers: Sequence[SegmentKey], trails: Mapping[SegmentKey, Trail]
 ) -> dict[SegmentKey, Command]:
     """Return a speed and turn rate for each of the ``movers``, to best reveal the ``unresolved`` relative poses.
 
-    The commands start one second after the time of ``situation``.
+    The commands start one second after the time of ``situation``. The ``trails`` lead back to where the robots began.
     """
     speed = exploration_speed(situation)
     scored = _select_links(situation, [pair for pair in unresolved if situation.hypotheses(*pair)], movers)
@@ -71,6 +72,7 @@ def plan_exploration(
         key: [_command(situation, key, share) for share in TUNING.candidate_turns] if key in informed else [first]
         for key, first in initial_circles(situation, movers).items()
     }
+    commands = {key: [confine(situation, key, each, trails.get(key)) for each in own] for key, own in commands.items()}
     reach = situation.configuration.maneuvers.clearance + 2 * speed * (DELAY + CHECKPOINT_INTERVAL)
     near = [pair for pair in situation.estimated_distances(reach) if not commands.keys().isdisjoint(pair)]
     pairs = sorted({*scored, *near})

@@ -15,7 +15,10 @@ from math import ceil, floor
 
 from dgorl.estimate import Maneuver
 from dgorl.estimator.maneuvers.clearance import Maneuvers, is_clear, keep_clear, shortest_duration
+from dgorl.estimator.maneuvers.crowding import Turns, assign_turns, separate
 from dgorl.estimator.maneuvers.exploration import Command, find_unresolved, initial_circles, plan_exploration
+from dgorl.estimator.maneuvers.paths import Trail, read_trails
+from dgorl.estimator.maneuvers.radius import confine_circle
 from dgorl.estimator.maneuvers.retreat import Past, look_back, plan_retreats
 from dgorl.estimator.maneuvers.situation import UNIDENTIFIED, Pair, Situation, active_segments
 from dgorl.estimator.maneuvers.tuning import TUNING
@@ -25,6 +28,8 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY
 
+_Trails = Mapping[SegmentKey, Trail]
+
 
 @dataclass(frozen=True)
 class _Plan:
@@ -33,7 +38,8 @@ class _Plan:
     ``linked`` holds the robots that measured another one at that time. ``arcs`` holds one command per robot, which
     applies while the uncertainty of a pair in ``unresolved`` exceeds ``limit``. Otherwise ``weaves`` applies, which
     holds one command per second for robots that briefly leave their place in a formation. ``retreats``
-    holds the distance in meters of the pairs whose arcs lead back along their paths.
+    holds the distance in meters of the pairs whose arcs lead back along their paths. ``turns`` overrides the arcs of
+    robots that are too close to each other.
     """
 
     linked: frozenset[SegmentKey]
@@ -42,6 +48,7 @@ class _Plan:
     arcs: Mapping[SegmentKey, Command]
     weaves: Mapping[SegmentKey, Sequence[Command]]
     retreats: Mapping[Pair, float]
+    turns: Turns
 
 
 class Planner:
@@ -50,6 +57,7 @@ class Planner:
     def __init__(self, checkpoint: float) -> None:
         self._checkpoint = checkpoint
         self._plan: Callable[[], _Plan] | None = None
+        self._may_be_crowded = False
 
     def prepare(
         self, view: MeasurementView, team: TeamNow, now: float, team_at: Callable[[float], TeamNow]
@@ -65,30 +73,44 @@ class Planner:
             then, segments = team_at(stamp), active_segments(view, stamp)
             driven = {each.key: mean_command(each, stamp) for each in segments}
             pasts = look_back(view, then, segments, stamp)
-            self._plan = cache(partial(_make_plan, Situation(view, then, stamp), driven, pasts))
+            starting = [each for each in segments if stamp - each.key.begin < TUNING.starting_s]
+            planned = Situation(view, then, stamp)
+            self._may_be_crowded = planned.may_be_crowded
+            trails = read_trails(starting, stamp, TUNING.starting_s)
+            self._plan = cache(partial(_make_plan, planned, driven, pasts, trails))
         situation, elapsed = Situation(view, team, now), now - self._checkpoint - DELAY
-        return partial(_follow, self._plan, situation, _find_rests(view, situation.segments, now), elapsed)
+        recent = read_trails(active_segments(view, now), now, TUNING.link_window_s) if self._may_be_crowded else {}
+        return partial(_follow, self._plan, situation, _find_rests(view, situation.segments, now), recent, elapsed)
 
 
 def _follow(
-    get_plan: Callable[[], _Plan], situation: Situation, rests: Mapping[SegmentKey, float], elapsed: float
+    get_plan: Callable[[], _Plan],
+    situation: Situation,
+    rests: Mapping[SegmentKey, float],
+    trails: _Trails,
+    elapsed: float,
 ) -> dict[str, Maneuver]:
     """Return the maneuvers by robot name, ``elapsed`` seconds after the start of a plan."""
     plan = get_plan()
     unlinked = {key for key in situation.segments if not key.beacon} - plan.linked
-    found = _weave(situation, plan, elapsed) | _explore(situation, plan, unlinked, rests, elapsed)
+    exploring = _explore(situation, plan, unlinked, rests, elapsed)
+    found = _weave(situation, plan, elapsed) | (
+        exploring if rests else separate(situation, plan.turns, trails, exploring)
+    )
     return {key.robot: maneuver for key, maneuver in sorted(found.items())}
 
 
-def _make_plan(situation: Situation, driven: Mapping[SegmentKey, Command], pasts: Sequence[Past]) -> _Plan:
+def _make_plan(
+    situation: Situation, driven: Mapping[SegmentKey, Command], pasts: Sequence[Past], trails: _Trails
+) -> _Plan:
     linked = frozenset(key for pair in situation.links if UNIDENTIFIED not in pair for key in pair)
     unresolved, movers = find_unresolved(situation)
     weaves, limit = plan_weaves(situation, movers, driven), TUNING.resolved_uncertainty
     if not unresolved:
         (unresolved, movers), limit = find_unresolved(situation, TUNING.marginal_uncertainty), 1.0
-    arcs = plan_exploration(situation, unresolved, movers) if unresolved else {}
+    arcs = plan_exploration(situation, unresolved, movers, trails) if unresolved else {}
     back, retreats = plan_retreats(situation, pasts, unresolved, movers)
-    return _Plan(linked, unresolved, limit, arcs | back, weaves, retreats)
+    return _Plan(linked, unresolved, limit, arcs | back, weaves, retreats, assign_turns(situation, unresolved, movers))
 
 
 def _find_rests(view: MeasurementView, keys: Iterable[SegmentKey], now: float) -> dict[SegmentKey, float]:
@@ -111,7 +133,8 @@ def _explore(
     """
     commands: dict[SegmentKey, Command] = {}
     if unlinked and any(not unlinked.isdisjoint(pair) for pair in situation.links):
-        commands = initial_circles(situation, [key for key in find_unresolved(situation)[1] if key in unlinked])
+        circles = initial_circles(situation, [key for key in find_unresolved(situation)[1] if key in unlinked])
+        commands = {key: confine_circle(situation, key, command) for key, command in circles.items()}
     active = (pair for pair in plan.unresolved if all(key in situation.segments for key in pair))
     if any(situation.uncertainty(*pair) > plan.limit for pair in active):
         commands |= {key: command for key, command in plan.arcs.items() if key in situation.segments}

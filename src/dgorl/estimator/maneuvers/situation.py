@@ -123,6 +123,23 @@ class Situation:
                     found[pair] = link
         return dict(sorted(found.items()))
 
+    @property
+    def may_be_crowded(self) -> bool:
+        """Whether any range is near the clearance. Unlike ``links``, this is cheap."""
+        rows = self._rows.get("range")
+        limit = self.configuration.maneuvers.clearance + TUNING.planning_margin_m
+        return rows is not None and len(rows.value) > 0 and bool(rows.value.min() < limit)
+
+    def ranges(self, a: SegmentKey, b: SegmentKey, since: float) -> tuple[Array, Array, Array]:
+        """Return the timestamps, values and σ of the recent ranges between two robots, from ``since`` seconds on."""
+        if (rows := self._rows.get("range")) is None:
+            return np.empty(0), np.empty(0), np.empty(0)
+        first, second = self._numbers[a], self._numbers[b]
+        is_forward = (rows.segment_a == first) & (rows.segment_b == second)
+        is_backward = (rows.segment_a == second) & (rows.segment_b == first)
+        chosen = (is_forward | is_backward) & (rows.stamp >= since)
+        return rows.stamp[chosen], rows.value[chosen], rows.sigma[chosen]
+
     def _links_of(self, kind: str, rows: Rows) -> Iterator[tuple[Pair, Link]]:
         if not len(rows.stamp):
             return

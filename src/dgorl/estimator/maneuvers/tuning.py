@@ -27,6 +27,26 @@ class Tuning:
     """Cars that are too close drive back to where they were one or two plans ago."""
     retreat_gain_m: float = 0.15
     """They do so if they were this much farther apart then. They stop if they come this much closer instead."""
+    crowd_margin_m: float = 0.3
+    """A robot has left a crowd once its neighbors are this much farther away than the clearance."""
+    turn_s: float = 10.0
+    """The robots of a crowd take turns of this length."""
+    turns_per_round: int = 8
+    """All but one of this many turns go to the robots with the fewest neighbors."""
+    baseline_s: float = 2.0
+    standing_m: float = 0.02
+    """A robot leaves a crowd only while its neighbors have stayed within this distance for this long."""
+    probing_speed_m_s: float = 0.04
+    leaving_speed_m_s: float = 0.2
+    """It has the first speed until its ranges show that its direction leads away, and then the second."""
+    passing_cosine: float = 0.35
+    """A direction with this cosine to a neighbor comes only 6 % closer to it."""
+    starting_s: float = 180.0
+    """``maneuvers.radius`` holds for this long after a robot's odometry has begun."""
+    radius_share: float = 0.85
+    """Arcs keep within this share of the radius, which leaves room for delays and for the errors of the odometry."""
+    speed_shares: tuple[float, ...] = (1.0, 0.7, 0.5, 0.3, 0.15)
+    """The shares of its speed with which an arc is tried, until it keeps within the radius."""
     rest_s: float = 2.5
     """A robot rests for this long once its gyro's bias is being measured, which averages the noise to 0.02°/s."""
     longest_rest_s: float = 6.0
