@@ -72,9 +72,9 @@ nav:
       - guide/trust.md
       - guide/recover.md
       - guide/troubleshooting.md
+      - guide/steer.md
   - Tasks:
       - how-to/python.md
-      - how-to/formation-control.md
       - how-to/follow-a-person.md
       - how-to/tags-among-anchors.md
       - how-to/drones.md
@@ -106,6 +106,7 @@ nav:
       - reference/team-frame.md
       - reference/interruptions.md
       - reference/maneuvers.md
+      - reference/guard.md
       - reference/outputs.md
       - reference/events.md
       - reference/doctor.md

@@ -56,7 +56,8 @@ class WithoutWeaves(Formation):
 
     def command(self, estimate: Estimate) -> tuple[float, float]:
         """Return the speed and turn rate for a robot, ignoring maneuvers once it has started to drive in formation."""
-        return super().command(replace(estimate, maneuvers={}) if estimate.robot in self._started else estimate)
+        has_started = self._controllers[estimate.robot].has_started
+        return super().command(replace(estimate, maneuvers={}) if has_started else estimate)
 
 
 def measure(options: Options) -> str:

@@ -5,7 +5,8 @@
 With --maneuver /dgorl/r1/maneuver, the robot also drives the maneuvers that it needs to locate its peers.
 Add --stamped if the robot takes geometry_msgs/TwistStamped, as a TurtleBot 4 does on Jazzy. The program uses rclpy if
 ROS 2 is sourced, and otherwise the DDS fallback from `pip install ".[ros2]"`. It stops the robot when it exits.
-It does not avoid obstacles. As docs/guide/trust.md advises, it stops when the pose is too old or too uncertain,
+To keep clear of other robots, start the node with --guard TOPIC, and give that topic as --command.
+As docs/guide/trust.md advises, it stops when the pose is too old or too uncertain,
 and it keeps no state that a jump of the pose would spoil.
 """
 

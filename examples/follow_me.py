@@ -8,7 +8,7 @@ from __future__ import annotations
 import argparse
 from math import cos, dist
 
-from dgorl import ClosedLoop, Configuration, Estimate, Motion, Person
+from dgorl import ClosedLoop, Configuration, Estimate, Guard, Motion, Person
 
 ANTENNAS = {"front": (0.35, 0.0, 0.5), "left": (-0.175, 0.3, 0.5), "right": (-0.175, -0.3, 0.5)}
 TAG_HEIGHT_M, DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 1.3, 2.0, 1.6, 1.5
@@ -42,7 +42,8 @@ def main() -> None:
         range_sigma=0.05,
         people={"person": Person(route, speed=1.2, starts_after=7.0, silent_after=50.0)},
     )
-    for step in loop.run(follow, seconds=60.0):
+    guard = Guard(radius=0.4, deceleration=2.0, peer_radius=0.3)
+    for step in loop.run(lambda estimate: guard.filter(estimate, *follow(estimate)), seconds=60.0):
         if step.stamp % 10 == 0:
             person = step.estimates["robot"]["person"]
             distance = dist(step.truth["robot"][:2], step.truth["person"][:2])

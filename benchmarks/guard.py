@@ -1,0 +1,76 @@
+"""Measures the guard in the formation example, and the time that the guard and the client take from a control loop."""
+
+from __future__ import annotations
+
+import json
+import time
+from cmath import rect
+from collections import defaultdict
+from collections.abc import Callable
+from math import inf, tau
+
+import numpy as np
+from examples.formation import Formation, scattered
+from examples.triangle import LEADER
+
+from benchmarks.options import Options
+from benchmarks.tables import describe_seeds, number, table
+from dgorl import Client, ClosedLoop, Configuration, Estimate, Guard, Odometry, PowerLoss, Wheels
+from dgorl.live.agent.newest import NewestEstimate
+from dgorl.live.fleet.fleet import find_free_ports
+from dgorl.runtime.deferred import changed
+
+DECLARED = Configuration(odometry={"default": "differential"})
+SEEDS = 40
+AFTERMATH_S = 20.0
+
+
+def measure_dead_leader(options: Options) -> str:
+    """Return the table of contacts when the leader dies, at a time between 10 and 49 s that depends on the seed."""
+    seeds = options.seed_range(SEEDS)
+    contacts, closest = 0, inf
+    for seed in seeds:
+        death = PowerLoss(LEADER, at=10.0 + seed % 40, radio_answers=seed % 2 == 1)
+        loop = ClosedLoop(scattered(3, seed), DECLARED, seed, wheels=Wheels(), troubles=[death])
+        for step in loop.run(Formation().command, min(death.at + AFTERMATH_S, options.seconds)):
+            closest = min(closest, step.closest)
+        contacts += step.contacts > 0
+    rows = [[f"{contacts} of {len(seeds)}", number(closest)]]
+    return f"{table(('Runs with a contact', 'Closest approach (m)'), rows)}\n\n{describe_seeds(seeds)}"
+
+
+def measure_speed(options: Options) -> str:
+    """Return the table of the median times of single calls."""
+    rows = []
+    for robots in (3, 6, 20):
+        times = _time_calls(robots, options)
+        rows.append([str(robots), *(number(1e3 * float(np.median(each)), 3) for each in times.values())])
+    return table(("Robots", *(f"{name} (ms)" for name in times)), rows)
+
+
+def _time_calls(robots: int, options: Options) -> dict[str, list[float]]:
+    """Time the first robot of a ring, which circles among located peers, and among peers without a pose."""
+    places = [rect(max(1.2, 0.2 * robots), tau * k / robots) for k in range(robots)]
+    starts = {f"r{k + 1}": (place.real, place.imag, 0.0) for k, place in enumerate(places)}
+    times = defaultdict[str, list[float]](list)
+
+    def measure(name: str, call: Callable[..., object], *arguments: object) -> None:
+        began = time.perf_counter()
+        call(*arguments)
+        times[name].append(time.perf_counter() - began)
+
+    def circle(_: Estimate) -> tuple[float, float]:
+        return 0.2, 0.5
+
+    with Client("r1", f"tcp/127.0.0.1:{find_free_ports(1)[0]}") as client:
+        for name, known_starts in (("Guard, located", True), ("Guard, not located", False)):
+            guard, newest = Guard(), NewestEstimate()
+            loop = ClosedLoop(starts, DECLARED, options.first_seed, known_starts=known_starts)
+            for step in loop.run(circle, min(15.0, options.seconds)):
+                measure(name, guard.filter, changed(step.estimates["r1"], permit=None), 0.5, 0.0)
+                if known_starts and not step.is_update:
+                    line = json.dumps(step.estimates["r1"].to_dict() | {"calibration": None, "formation": None})
+                    measure("`Client.add`", client.add, Odometry("r1", step.stamp - 0.1, step.stamp, 0.2, 0.5))
+                    measure("Reading a line", newest.take_prediction, line.encode())
+                    measure("`Client.estimate`", newest.get)
+    return dict(sorted(times.items(), key=lambda item: not item[0].startswith("Guard")))

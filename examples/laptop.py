@@ -1,0 +1,71 @@
+"""One laptop serves a team of microcontroller robots, which send their measurements by UDP and get their commands.
+
+    python examples/laptop.py --host 192.168.4.2
+
+A datagram is the robot's name and then one input line of an agent per line, with times on the robot's own clock:
+
+    r2
+    {"type":"odometry","start":7.1,"end":7.2,"v":0.3,"omega":0.0}
+    {"type":"range","stamp":7.2,"peer":"r1","range":2.4}
+
+Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or with --estimates its whole estimate.
+A robot must stop when its last command is 0.5 s old. Nothing is signed, so use a network that only the team can join.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import select
+import socket
+import sys
+import time
+
+from triangle import LEADER, SLOTS, Triangle
+
+from dgorl import Configuration, Hub, MeasurementError
+
+CYCLE_S = 0.1
+
+
+def serve(link: socket.socket, *, sends_estimates: bool) -> None:
+    """Answer the robots until the program is interrupted."""
+    controllers = {name: Triangle() for name in (LEADER, *SLOTS)}
+    hub = Hub(controllers, Configuration(odometry={"default": "differential"}))
+    addresses = {}
+    while True:
+        due = time.monotonic() + CYCLE_S
+        while (left := due - time.monotonic()) > 0 and select.select([link], [], [], left)[0]:
+            datagram, address = link.recvfrom(65535)
+            first, _, lines = datagram.partition(b"\n")
+            name = first.decode(errors="replace").strip()
+            for line in lines.splitlines():
+                try:
+                    hub.add_line(name, line, time.monotonic())
+                    addresses[name] = address
+                except MeasurementError as error:
+                    print(f"{address[0]}: {error}", file=sys.stderr)
+        for name, estimate in hub.estimates(time.monotonic()).items():
+            v, omega = controllers[name](estimate)
+            answer = estimate.to_dict() if sends_estimates else {"v": round(v, 3), "omega": round(omega, 3)}
+            try:
+                if name in addresses:
+                    link.sendto(json.dumps(answer).encode(), addresses[name])
+            except OSError as error:  # One robot that is out of reach must not stop the others.
+                print(f"{name}: {error}", file=sys.stderr)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--host", default="127.0.0.1", help="This laptop's address in the robots' network.")
+    parser.add_argument("--port", type=int, default=7460, help="The UDP port.")
+    parser.add_argument("--estimates", action="store_true", help="Return estimates instead of commands.")
+    arguments = parser.parse_args()
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as link:
+        link.bind((arguments.host, arguments.port))
+        print(f"Listening on {arguments.host}:{link.getsockname()[1]}", flush=True)
+        serve(link, sends_estimates=arguments.estimates)
+
+
+if __name__ == "__main__":
+    main()
