@@ -84,7 +84,7 @@ class GuardTuning:
     calibrated_margin_m: float = 0.3
     """The same for a peer that has been located before, so that the offset is known."""
     silent_margin_m: float = 0.08
-    silent_sigmas: float = 1.5
+    silent_sigmas: float = 2.3
     """The gap to a silent peer, and how many σ of its distance are added."""
     bearing_sigmas: float = 1.0
     """The speed toward a peer counts with this many σ of its uncertainty."""
