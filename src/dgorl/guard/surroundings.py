@@ -71,7 +71,7 @@ class Surroundings:
         reach_m = self._contact + stopping_m + TUNING.reach_m
         fresh = estimate.fresh
         obstacles = []
-        for name in [*estimate.peers, *(self._peers.keys() - estimate.peers.keys())]:
+        for name in [*estimate.peers, *sorted(self._peers.keys() - estimate.peers.keys())]:
             peer = estimate.peers.get(name)
             if name == WORLD or (peer is not None and peer.reason_code is ReasonCode.BEACON):
                 continue
@@ -157,9 +157,9 @@ class Surroundings:
             return
         unseen_s = now - memory.located_at
         place = memory.place
-        is_recent = unseen_s < 2 * TUNING.oldest_peer_odometry_s and memory.misfit_m < 2 * TUNING.lost_m
+        is_recent = unseen_s < 2 * TUNING.oldest_peer_odometry_s and memory.misfit_m < TUNING.lost_m
         place = place._replace(position=place.position - self._position) if place is not None and is_recent else None
-        is_unheard = memory.ranges.stamp < memory.located_at + TUNING.reaction_s
+        is_unheard = memory.ranges.stamp < min(memory.located_at + TUNING.reaction_s, now - TUNING.silence_s / 2)
         # Particles that only backed up a pose know less than that pose, once the ranges have ended with it.
         if name in particles.names and not (memory.was_located and not is_located and is_unheard and place is not None):
             return
