@@ -28,8 +28,8 @@ import dgorl
 
 # ruff: noqa: C408  Keyword arguments keep the table of values short.
 
-UNPICKLABLE = {"Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
-"""These classes hold a running estimator, a file or a figure."""
+UNPICKLABLE = {"Client", "Guard", "Hub", "Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
+"""These classes hold a running estimator or filter, a connection, a file or a figure."""
 
 POSE, COVARIANCE, UPPER = np.array([1.0, 2.0, 0.5]), np.diag([0.1, 0.2, 0.3]), (0.1, 0.0, 0.0, 0.2, 0.0, 0.3)
 
@@ -87,6 +87,10 @@ def instances() -> Iterator[Any]:
     yield (peer := make("PeerEstimate", hypotheses=(hypothesis,) if hypothesis else ()))
     yield make("Person", route=((0.0, 0.0), (2.0, 1.0)))
     yield make("ClosedLoop", starts={"r1": (0.0, 0.0, 0.0), "r2": (3.0, 0.0, 0.0)})
+    yield from (make(name, at=1.0, pose=(1.0, 2.0, 0.5)) for name in ("Outage", "PowerLoss", "Kidnapping", "Wheels"))
+    yield make("FreshData", ranges=((0.1, 4.0),))
+    yield make("Intervention", cause="peer", reason="r2 is 0.70 m away")
+    yield make("Permit", stop_reason="none", reason="", speed_limit=0.1, valid_until=7.0, margin=3.0, close_peers=())
     yield (maneuver := make("Maneuver"))
     yield (own := make("TeamPose"))
     yield make("WorldCandidate")
