@@ -47,7 +47,7 @@ class Obstacle(NamedTuple):
     approach: float = 0.0
     """The speed in m/s at which it may be coming toward the robot."""
     top_speed: float = inf
-    """The speed that it allows in any direction, in case its bearing is wrong."""
+    """The speed that it allows in any direction, in case its bearing is wrong. It grows with brakes above 1 m/s²."""
 
     @staticmethod
     def at(
@@ -103,7 +103,9 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
         creep = 0.0 if each.cause in (InterventionCause.PEER, InterventionCause.BOUNDARY) else TUNING.creep_speed
         creep_cosine = TUNING.creep_cosine + impatience - retreat * abs(direction)
         moments = direction.real, direction.imag, axis.real, axis.imag
-        rows.append((*moments, allowed + _TINY, retreat, creep, creep_cosine, each.top_speed))
+        rows.append(
+            (*moments, allowed + _TINY, retreat, creep, creep_cosine, each.top_speed * max(brakes.deceleration, 1.0))
+        )
     table = np.array(rows)
     allowed_speeds, retreats, creeps, creep_cosines, top_speeds = table[:, 4:].T[:, :, None]
     cosine = table[:, :2] @ _TURNS
