@@ -48,6 +48,7 @@ add_library(dgorl_core STATIC ${core_sources})
 target_include_directories(dgorl_core PUBLIC cpp)
 target_link_libraries(dgorl_core PUBLIC Eigen3::Eigen)
 target_compile_options(dgorl_core PRIVATE -O3 -Wall -Wextra -Wpedantic)
+target_compile_options(dgorl_core PRIVATE -ffunction-sections) # The linker drops functions that were only inlined.
 target_compile_options(dgorl_core PUBLIC -ffp-contract=off -fno-math-errno $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
 target_compile_definitions(dgorl_core PUBLIC EIGEN_DONT_PARALLELIZE EIGEN_DONT_VECTORIZE)
 
@@ -69,6 +70,8 @@ file(GLOB binding_sources CONFIGURE_DEPENDS cpp/bindings/*.cpp)
 nanobind_add_module(_core STABLE_ABI NB_STATIC NOMINSIZE ${binding_sources})
 target_link_libraries(_core PRIVATE dgorl_core)
 target_compile_options(_core PRIVATE -O2)
+# The standard library's templates would be exported despite the hidden visibility.
+target_link_options(_core PRIVATE $<$<PLATFORM_ID:Linux>:LINKER:--exclude-libs,ALL>)
 
 # The build omits -g, which takes a third of the compile time. Reports therefore name functions but not lines.
 # The instrumented core takes much longer to compile than to test, so it is barely optimized. The bindings do little of

@@ -175,7 +175,7 @@ Tracker join(const Run& run, const Model& model, const Builder& builder, nb::seq
   const nb::ssize_t size = kPoseStates * std::count(continued.begin(), continued.end(), -1);
   const RowArgument<1> values("poses", poses, count_states(mixture.poses()));
   const Argument<double> joint("covariance", covariance, {size, size});
-  return Tracker(join_track(*run.track, {continued, parameters, anchor}, std::move(mixture), Column(values),
+  return Tracker(join_track(*run.track, {continued, parameters, anchor}, mixture, Column(values),
                             Square(joint.data(), size, size)));
 }
 
@@ -241,8 +241,9 @@ nb::tuple linearize_run(const Run& run, const Builder& builder, double stamp, nb
 
 nb::tuple graph_state(const Run& run, const Builder& builder) {
   const Mixture& mixture = run.track->mixture;
-  const std::vector<Poses> parts = poses_at(mixture, matching(builder, mixture), run.track->stamp, false);
-  return team_of(to_team(mix(parts, mixture.shares()), mixture));
+  const std::vector<Poses> parts =
+      poses_at(Pool(mixture), matching(builder, mixture), run.track->stamp, false);
+  return team_of(to_team(mix(parts.data(), mixture.shares()), mixture));
 }
 
 nb::tuple parameters_of(const Run& run) {
@@ -349,7 +350,7 @@ Tracker with_recalled(const Run& run, const std::vector<std::tuple<int, double, 
             "estimates: index out of range");
     estimates.push_back({parameter, mean, variance, age});
   }
-  recall(track.mixture, estimates);
+  track.for_each_mixture([&](Mixture& each) { recall(each, estimates); });
   return Tracker(std::move(track));
 }
 
@@ -395,19 +396,19 @@ Track copy_for(const Run& run, int member) {
 
 Tracker with_source(const Run& run, int member, bool has_heading) {
   Track track = copy_for(run, member);
-  note_source(track.mixture, member, has_heading);
+  track.for_each_mixture([&](Mixture& each) { note_source(each, member, has_heading); });
   return Tracker(std::move(track));
 }
 
 Tracker with_pose_origin(const Run& run, int member, bool by_operator, bool is_unverified) {
   Track track = copy_for(run, member);
-  note_pose_origin(track.mixture, member, by_operator, is_unverified);
+  track.for_each_mixture([&](Mixture& each) { note_pose_origin(each, member, by_operator, is_unverified); });
   return Tracker(std::move(track));
 }
 
 Tracker with_nlos_bias_classes(const Run& run, const NlosBiasClasses& classes) {
   Track track = *run.track;
-  replace_nlos_bias_classes(track.mixture, classes);
+  track.for_each_mixture([&](Mixture& each) { replace_nlos_bias_classes(each, classes); });
   return Tracker(std::move(track));
 }
 

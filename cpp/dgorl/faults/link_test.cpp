@@ -17,6 +17,7 @@ constexpr double kWideShare = 0.03;
 // The drift of a level is summed over this time [s]. Obstacles and calibration errors give it this standard
 // deviation [m], and no robot's odometry is wrong by more than this speed [m/s].
 constexpr double kDriftMemory = 3.0, kUsualDrift = 0.12, kLargestDrift = 2.0;
+constexpr double kAbsurdJump = kLargestUsualNlosBias + kLargestDrift * kMaxJumpGap;  // [m]
 constexpr double kFaultScale = 1.0;  // typical error of a distance to a faulty robot [m]
 constexpr double kLeastNlosShare = 0.05, kShareBehindObstacle = 0.7;
 // A few wrong measurements may be of another robot or a glitch of the radio. A link's evidence for a fault is
@@ -69,7 +70,7 @@ void LinkTest::observe(const Innovation& v) {
 void LinkTest::follow_level(const Innovation& v) {
   const double dt = std::max(v.stamp - stamp, 0.0), step = v.excess - level;
   if (dt > kMaxJumpGap) {
-    level = v.excess, variance = 1.0, samples = 1.0;
+    level = v.excess, variance = 1.0, samples = v.samples;
     onset = last_step = drift = drift_variance = 0.0;
     return;
   }
@@ -80,11 +81,14 @@ void LinkTest::follow_level(const Innovation& v) {
   onset *= std::exp(-dt / kOnsetMemory);
   const double noise = 1.0 + (is_blocked() ? square(kBlockedScatter * v.per_metre) : 0.0);
   if (square(step) > square(kRangeJumpSigmas) * (variance + noise)) {
-    // A jump soon after another one either ends an outlier, or is part of a fast drift.
+    // A jump soon after another one either ends an outlier, or is part of a fast drift. If no motion and no
+    // obstacle can explain it, the two measurements do not confirm each other.
+    const bool is_absurd = std::abs(step) > kAbsurdJump * v.per_metre;
+    if (is_absurd) failures = 0.0;
     const bool is_settled = samples >= kLeastSamples;
     if (is_settled)
       last_step = 0.0;
-    else if (step * last_step > 0.0)
+    else if (step * last_step > 0.0 && !is_absurd)
       drift += std::clamp(step, -kLargestDrift * v.per_metre * dt, kLargestDrift * v.per_metre * dt);
     if (step * drift < 0.0) drift += std::clamp(step, -std::abs(drift), std::abs(drift));
     last_step += step, onset = step > 0.0 ? 1.0 : 0.0;
@@ -94,7 +98,7 @@ void LinkTest::follow_level(const Innovation& v) {
     level += gain * step, drift += gain * step, variance *= 1.0 - gain;
     if (samples < kLeastSamples) last_step += gain * step;
   }
-  ++samples;
+  samples += v.samples;
 }
 
 void LinkTest::judge(const Innovation& v, double dt) {
@@ -125,10 +129,9 @@ void LinkTest::judge(const Innovation& v, double dt) {
     return drifting > 0.0 ? std::max(faulty - sound, 0.0) + std::min(drifting + strain, most)
                           : faulty - sound;
   };
-  if (evidence(in_open, 1.0) <= 0.0)
-    failures = 0.0;
-  else if (failures++ == 0.0)
-    failing_since = stamp;
+  const bool fails = evidence(in_open, 1.0) > 0.0;
+  if (fails && failures == 0.0) failing_since = stamp;
+  failures = fails ? failures + v.samples : 0.0;
   const double most = std::min(kPerFailure * failures, kInstant + kPerSecond * (stamp - failing_since));
   fault_in_open = std::clamp(evidence(in_open, 1.0), kFitting, most);
   fault_behind_obstacle = std::clamp(evidence(behind_obstacle, 0.5), kFitting, most);

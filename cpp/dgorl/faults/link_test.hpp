@@ -28,6 +28,7 @@ struct Innovation {
   double usual_share = 1.0;
   // The probability that mapped obstacles hide the direct path, and the mean NLOS bias of the reflection.
   double detour_share = 0.0, detour_mean = 1.0;
+  double samples = 1.0;  // the number of measurements that agree on it
 };
 
 struct LinkTest {

@@ -16,12 +16,8 @@ constexpr double kGuessFactor = 4.0;
 // The first guess of the rates at which links become blocked and clear is worth this many changes.
 constexpr double kFirstChanges = 0.5;
 constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much counts toward these rates.
-// Even without a robust kernel, this many standard deviations may be an outlier.
-constexpr double kAbsurd = 1e4;
 // A lasting error without a state of its own counts as white noise that at most this many measurements share.
 constexpr double kLongestRun = 20.0;
-// The rotation of a formation can be linearized up to this standard deviation [rad].
-constexpr double kLinearRotation = 0.15;
 constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s] after its odometry does.
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
@@ -47,6 +43,18 @@ double parked_time(const Mixture& mixture, const Observation& z, const TrackedLi
   const double moved_at = std::max(mixture.members[z.a.member].odometry_record.moved_at,
                                    mixture.members[z.b.member].odometry_record.moved_at);
   return std::max(z.stamp - moved_at - kSettling, 0.0);
+}
+
+double log_total_weight(const Mixture& mixture) {
+  double sum = 0.0;
+  for (const Hypothesis& h : mixture.hypotheses) sum += std::exp(h.weight - mixture.best().weight);
+  return mixture.best().weight + std::log(sum);
+}
+
+// Notes the rows of a measurement that a factor graph must leave out: its strays, or else `all`.
+void leave_out(Hypothesis& h, const Observation& z, bool all) {
+  if (all) h.left_out.insert(h.left_out.end(), z.averaged.begin(), z.averaged.end());
+  h.left_out.insert(h.left_out.end(), z.strays.begin(), z.strays.end());
 }
 
 // One meaning of a measurement under one hypothesis, its parent.
@@ -246,9 +254,10 @@ class Correction {
 
   // Returns the variance of the white noise of a clear or a blocked measurement.
   double noise(const Hypothesis& h, bool is_blocked) const {
-    const double own = square(z_.sigma), clear = own * white_noise(*mixture_.model, h, z_.source);
+    const double own = square(z_.sigma) / z_.samples(),
+                 clear = own * white_noise(*mixture_.model, h, z_.source);
     if (!is_blocked || is_parked()) return clear;  // Only motion makes the multipath of an obstacle scatter.
-    const double guess = (clear + square(kBlockedScatter)) / own;
+    const double guess = (clear + square(kBlockedScatter) / z_.samples()) / own;
     return std::max(clear,
                     own * h.sources[z_.source].white[1].variance(guess, statistics_.blocked_noise_samples));
   }
@@ -315,7 +324,7 @@ class Correction {
         {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
          e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds,
          std::exp2(-2.0 * std::max(h.choices.levels[0] - h.usual_level, 0.0)), obstacles_.detour.share,
-         obstacles_.detour.mean / unit});
+         obstacles_.detour.mean / unit, z_.samples()});
   }
 
   // Returns the unweighted branch in which the link's error continues under a hypothesis.
@@ -445,7 +454,7 @@ class Correction {
     const double clipping = statistics_.clipping_sigmas;
     belief.count += 1.0;
     belief.variances += square(z_.sigma);
-    if (b.is_blocked || b.kind == Branch::kOutlier) h.left_out.push_back(z_.key);
+    leave_out(h, z_, b.is_blocked || b.kind == Branch::kOutlier);
     if (b.kind == Branch::kOutlier) {
       // Outliers of random sign add their variance, so that only a lasting error counts as a misfit.
       belief.outliers += 1.0;
@@ -558,15 +567,11 @@ class Correction {
     h.gaussian.undo_update(part.data(), u.innovation, u.variance);
   }
 
-  // Returns whether the measurement is a distance within a team that drives in one formation, whose rotation
-  // is too uncertain to be linearized. At a wrong estimate of that angle, a steady distance would seem to
-  // confirm the drift so far.
+  // Returns whether the measurement is a distance within a driving formation of unknown rotation. At a wrong
+  // estimate of that angle, a steady distance would seem to confirm the drift so far.
   bool hides_rotation(const Hypothesis& h) const {
-    const int n = mixture_.size();
-    if (h.formation_size(0) < n || z_.a.twist.head<2>().norm() <= kParkedSpeed ||
-        z_.type == FactorType::kBearing || !z_.a.antenna.isZero() || !z_.b.antenna.isZero())
-      return false;
-    return h.gaussian.variance_of_sum(heading_state(0), kPoseStates, n) > square(n * kLinearRotation);
+    return h.has_unknown_rotation && z_.a.twist.head<2>().norm() > kParkedSpeed &&
+           z_.type != FactorType::kBearing && z_.a.antenna.isZero() && z_.b.antenna.isZero();
   }
 
   // Each sample counts with the share of its information that is about the variance in question.
@@ -575,7 +580,8 @@ class Correction {
     const double surplus =
         std::min(square(b.innovation), square(statistics_.clipping_sigmas) * b.variance) - b.variance;
     if (b.is_blocked && is_parked()) return;
-    belief.white[b.is_blocked].add((b.noise + surplus) / square(z_.sigma), square(b.noise / b.variance));
+    belief.white[b.is_blocked].add((b.noise + surplus) * z_.samples() / square(z_.sigma),
+                                   square(b.noise / b.variance));
     if (b.is_blocked || model_.slow == 0.0 || stateless_nlos_bias() > 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
@@ -648,9 +654,14 @@ double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t
 Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
   activate_parameters(mixture, z);
   Correction correction(mixture, z);
-  if (is_used && !correction.refutes_unverified()) return correction.run();
+  if (is_used && !correction.refutes_unverified()) {
+    const double before = log_total_weight(mixture);
+    Verdict verdict = correction.run();
+    verdict.log_density = log_total_weight(mixture) - before;
+    return verdict;
+  }
   mixture.links[mixture.find_link(z.link)].stamp = z.stamp;
-  for (Hypothesis& h : mixture.hypotheses) h.left_out.push_back(z.key);
+  for (Hypothesis& h : mixture.hypotheses) leave_out(h, z, true);
   return {true, true, correction.innovation_as(LinkUse::kUnused)};
 }
 

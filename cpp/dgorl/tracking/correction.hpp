@@ -11,6 +11,9 @@
 
 namespace dgorl {
 
+// Even without a robust kernel, this many standard deviations may be an outlier.
+constexpr double kAbsurd = 1e4;
+
 enum class LinkUse { kClear, kBlocked, kOutlier, kUnused };
 
 // A measurement minus its prediction, in the unit of its factor, and how it was most likely used.
@@ -24,6 +27,7 @@ struct Verdict {
   bool is_clear = true;   // whether it came over a clear link
   bool is_steady = true;  // whether it continued a slow error or an NLOS bias of the usual size
   LinkInnovation innovation = {};
+  double log_density = 0.0;  // given all earlier measurements, or zero if it is not used
 };
 
 // A scalar measurement continues its link's error, begins a new one, or is an outlier. Unless it `is_used`,

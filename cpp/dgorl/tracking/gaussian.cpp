@@ -17,6 +17,15 @@ DGORL_INLINE void add_scaled(double* __restrict to, const double* __restrict fro
   for (int k = 0; k < count; ++k) to[k] += factor * from[k];
 }
 
+// Replaces the first two of three rows by `turn` times all three.
+DGORL_INLINE void turn_rows(const Eigen::Matrix<double, 2, 3>& turn, double* rows, int stride) {
+  for (double* at = rows; at != rows + stride; at += 4) {
+    const Vector4 x = load(at), y = load(at + stride), heading = load(at + 2 * stride);
+    store(at, turn(0, 0) * x + turn(0, 1) * y + turn(0, 2) * heading);
+    store(at + stride, turn(1, 0) * x + turn(1, 1) * y + turn(1, 2) * heading);
+  }
+}
+
 // Applies a form to `count` rows that lie `step` apart. It computes four sums at once, which hides the
 // latency of the additions, so `out` needs room for `count` rounded up to a multiple of four.
 DGORL_INLINE void apply_to_rows(const LinearForm& form, const double* rows, int step, int count,
@@ -216,10 +225,19 @@ void Gaussian::shear(int state, const std::vector<double>& factors) {
   add_product(before.data(), -1.0 / variance);
 }
 
-DGORL_CLONES void Gaussian::remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit) {
-  // The result is P - N D - D' N', where D = L P - (L P L') N' / 2.
+DGORL_CLONES void Gaussian::change_frame(const Eigen::Matrix2Xd& turns, const Eigen::MatrixX3d& motions,
+                                         const Eigen::Matrix3Xd& fit) {
   settle();
   const int count = static_cast<int>(motions.rows());
+  for (int x = 0; x < count; x += 3) turn_rows(turns.middleCols<3>(x), open_row(x), stride_);
+  for (int x = 0; x < count; x += 3) {
+    const Eigen::Matrix<double, 2, 3> turn = turns.middleCols<3>(x);
+    for (int i = 0; i < count; ++i) {
+      Eigen::Map<Eigen::Vector3d> pose(open_row(i) + x);
+      pose.head<2>() = (turn * pose).eval();
+    }
+  }
+  // The result is P - N D - D' N', where D = L P - (L P L') N' / 2.
   Eigen::Matrix<double, 3, Eigen::Dynamic, Eigen::RowMajor> d(3, size());
   std::vector<const double*> rows(count);
   for (int i = 0; i < count; ++i) rows[i] = row(i);

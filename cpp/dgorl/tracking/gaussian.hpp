@@ -82,9 +82,11 @@ class Gaussian {
   void transform(const std::vector<LinearForm>& rows);
   // Replaces P by the covariance of the errors plus `factors` times the error of one state.
   void shear(int state, const std::vector<double>& factors);
-  // Replaces P by (I - N L) P (I - N L)'. The columns of `motions` (N) and the rows of `fit` (L) cover the
-  // first states.
-  void remove(const Eigen::MatrixX3d& motions, const Eigen::Matrix3Xd& fit);
+  // Replaces P by (I - N L) F P F' (I - N L)'. The first states are poses. F replaces the position of each by
+  // its block of `turns` (2, 3n) times that pose. The columns of `motions` (N) and the rows of `fit` (L)
+  // cover the same states.
+  void change_frame(const Eigen::Matrix2Xd& turns, const Eigen::MatrixX3d& motions,
+                    const Eigen::Matrix3Xd& fit);
   // Becomes the Gaussian with the moments of a mixture in which `other` has the given share. `offset` is the
   // mean of `other` minus this mean.
   void blend(const Gaussian& other, const double* offset, double share);

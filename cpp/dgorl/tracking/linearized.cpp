@@ -46,7 +46,8 @@ LinearizedModel linearize_measurements(const Track& track, const Component& comp
   const Mixture mixture = shift_best(track.mixture, shift);
   const Hypothesis& h = mixture.best();
   std::vector<Expectation> rows;
-  for (const Observation& z : reader.observations(mixture, from, track.stamp))
+  std::vector<Median> medians = reader.medians(mixture, from, track.stamp);
+  for (const Observation& z : reader.take_reached(mixture, medians, track.stamp))
     rows.push_back(expect(mixture, h, z));
   for (const PoseObservation& z : reader.poses(mixture, from, track.stamp))
     for (const Expectation& axis : expect(mixture, h, z)) rows.push_back(axis);

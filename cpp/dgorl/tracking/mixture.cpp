@@ -1,6 +1,7 @@
 #include "dgorl/tracking/mixture.hpp"
 
 #include <algorithm>
+#include <climits>
 #include <numeric>
 #include <utility>
 
@@ -9,12 +10,15 @@ namespace {
 
 // The budget for up to so many robots. A hypothesis costs the cube of their number or more, whereas the many
 // links of a large team leave little doubt.
-constexpr std::pair<int, std::size_t> kBudgets[] = {{3, 32}, {4, 24}, {6, 16}, {8, 8}, {12, 4}};
-constexpr std::size_t kLeastBudget = 2;
+struct Budget {
+  int robots;
+  std::size_t of_track, of_replica;
+};
+constexpr Budget kBudgets[] = {{3, 32, 4}, {4, 24, 4}, {6, 16, 4}, {8, 8, 2}, {12, 4, 2}, {INT_MAX, 2, 1}};
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
-// Among more members, the offsets of clear links average out, and their states would be costly.
-constexpr int kMaxMembersWithLinkOffsets = 8;
+// Among more pairs, the offsets of clear links average out, and their states would be costly.
+constexpr int kMaxPairsWithLinkOffsets = 28;
 constexpr double kSamePosition = 1e-3;  // Positions that differ by this variance [m^2] count as equal.
 // The weights of members in the shape frame, where a robot has 1. Surveyed beacons are the best frame, and a
 // robot without odometry for kStale seconds is left behind.
@@ -30,6 +34,12 @@ constexpr double kForgottenFix =
 int count_robots(const Mixture& mixture) {
   return static_cast<int>(std::count_if(mixture.members.begin(), mixture.members.end(),
                                         [](const TrackedMember& member) { return !member.is_beacon; }));
+}
+
+// Returns how many pairs of members have a robot, and so can have a link.
+int count_pairs(const Mixture& mixture) {
+  const int robots = count_robots(mixture);
+  return robots * (robots - 1) / 2 + robots * (mixture.size() - robots);
 }
 
 // Marks the largest group of members that measurements since a time [s] connect, or all if there are none.
@@ -79,7 +89,8 @@ class ShapeFit {
     return std::atan2(sum.y(), sum.x());
   }
 
-  void remove_from(Hypothesis& h) const {
+  // Removes it from a covariance, after the `turns` of `Gaussian::change_frame`.
+  void remove_from(Hypothesis& h, const Eigen::Matrix2Xd& turns) const {
     const Vector2 middle = center(h);
     Eigen::MatrixX3d motions(count_states(mixture_.poses()), 3);
     Eigen::Matrix3Xd fit = Eigen::Matrix3Xd::Zero(3, motions.rows());
@@ -94,7 +105,7 @@ class ShapeFit {
       inertia += w * arm.squaredNorm() + of_heading(k);
     }
     fit.row(2) /= inertia;
-    h.gaussian.remove(motions, fit);
+    h.gaussian.change_frame(turns, motions, fit);
   }
 
  private:
@@ -128,10 +139,10 @@ std::vector<int> Mixture::label_groups(double since) const {
 
 std::size_t Mixture::budget() const {
   const int robots = count_robots(*this);
-  const std::size_t least = resolving > 0 ? kHeadings : kLeastBudget;
-  for (const auto& [most, budget] : kBudgets)
-    if (robots <= most) return std::min(std::max(budget, least), most_hypotheses);
-  return least;
+  const Budget* row = kBudgets;
+  while (robots > row->robots) ++row;
+  const std::size_t least = resolving > 0 ? kHeadings : 1;
+  return std::min(std::max(is_replica ? row->of_replica : row->of_track, least), most_hypotheses);
 }
 
 std::vector<std::size_t> Mixture::modes() const {
@@ -190,7 +201,7 @@ int Mixture::find_link(const LinkKey& key) {
   links.push_back({key, has_state ? best().gaussian.size() : kNoState});
   const double offset = has_state ? model->sources[source].link_offset : 0.0;
   const bool has_obstacles = has_state && model->sources[source].site;
-  const bool has_offset = has_obstacles || (offset > 0.0 && size() <= kMaxMembersWithLinkOffsets);
+  const bool has_offset = has_obstacles || (offset > 0.0 && count_pairs(*this) <= kMaxPairsWithLinkOffsets);
   for (Hypothesis& h : hypotheses) {
     h.links.emplace_back();
     if (has_state) h.gaussian.append(kNoState, 0.0, 0.0);
@@ -215,10 +226,10 @@ Vector3 Mixture::graph_pose(const Hypothesis& h, int member) const {
   return {position.x(), position.y(), wrap(heading - world.theta)};
 }
 
-double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
+double Mixture::planar_distance(const Hypothesis& one, const Hypothesis& other, int count) const {
   const Gaussian& g = one.gaussian;
   double most = 0.0;
-  for (int k = 0; k < size() && most < kDistinct; ++k) {
+  for (int k = 0; k < count && most < kDistinct; ++k) {
     const int x = x_state(k);
     const int y = y_state(k);
     const int heading = heading_state(k);
@@ -229,6 +240,12 @@ double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) co
         {most, (c * d.x() * d.x() - 2.0 * b * d.x() * d.y() + a * d.y() * d.y()) / (a * c - b * b),
          square(wrap(other.gaussian[heading] - g[heading])) / (g.covariance(heading, heading) + 1e-9)});
   }
+  return most;
+}
+
+double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) const {
+  const Gaussian& g = one.gaussian;
+  double most = planar_distance(one, other, size());
   // Only differences in height are observable, so each offset is compared with the next.
   for (std::size_t k = 0; k < height_states.size() && most < kDistinct; ++k) {
     const int own = height_states[k];
@@ -241,30 +258,24 @@ double Mixture::pose_distance(const Hypothesis& one, const Hypothesis& other) co
   return most;
 }
 
-void Mixture::to_shape_frame() {
+void Mixture::to_shape_frame(const Mixture& leader) {
   const ShapeFit fit(*this);
-  const Vector2 center = fit.center(best());
-  const Vector2 step =
-      has_world ? best().pose(size()).unrotate(center - best().position(size())) : Vector2(0, 0);
+  const Hypothesis& reference = leader.best();
+  const Vector2 center = fit.center(reference);
+  Vector2 step = leader.anchor - anchor;
+  if (has_world && &leader == this) step = best().pose(size()).unrotate(center - best().position(size()));
   anchor += step;
-  std::vector<LinearForm> rows(count_states(poses()));
+  Eigen::Matrix2Xd turns(2, count_states(poses()));
   for (Hypothesis& h : hypotheses) {
-    // Hypotheses can be compared only in a common frame, which is that of the best one.
-    const Pose turn(center.x(), center.y(), &h == &best() ? 0.0 : fit.angle(h, best()));
+    // Hypotheses can be compared only in a common frame, which is that of the leader's best one.
+    const Pose turn(center.x(), center.y(), &h == &reference ? 0.0 : fit.angle(h, reference));
     const Vector2 middle = fit.center(h);
     for (int k = 0; k < poses(); ++k) {
-      const int x = x_state(k);
-      const int y = y_state(k);
-      const int heading = heading_state(k);
       const Vector2 move = k == size() ? turn.rotate(h.pose(k).rotate(step)) : Vector2(0.0, 0.0);
-      h.set_pose(k, turn.transform(h.position(k) - middle) + move, h.gaussian[heading] + turn.theta);
-      rows[x].size = rows[y].size = rows[heading].size = 0;
-      rows[x].add(x, turn.c).add(y, -turn.s).add(heading, -move.y());
-      rows[y].add(x, turn.s).add(y, turn.c).add(heading, move.x());
-      rows[heading].add(heading, 1.0);
+      h.set_pose(k, turn.transform(h.position(k) - middle) + move, h.gaussian[heading_state(k)] + turn.theta);
+      turns.middleCols<3>(x_state(k)) << turn.rotation(), quarter_turn(move);
     }
-    h.gaussian.transform(rows);
-    fit.remove_from(h);
+    fit.remove_from(h, turns);
   }
 }
 
@@ -364,6 +375,7 @@ Mixture Mixture::marginal(const std::vector<char>& of_members, const std::vector
   out.most_hypotheses = most_hypotheses;
   out.resolving = resolving;
   out.pruning = pruning;
+  out.is_replica = is_replica;
   out.mirror = mirror;
   out.holds_offsets = holds_offsets;
   std::vector<int> kept_poses, kept_parameters;

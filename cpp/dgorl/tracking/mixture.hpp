@@ -206,6 +206,8 @@ struct Hypothesis {
   std::map<int, double> widenings = {};  // by parameter, the factor on its prior variance if that exceeds 1
   // Members whose velocities in the last step differed only by noise have the same number.
   std::vector<int> formations = {};
+  // Whether they all form one formation, whose rotation is too uncertain to be linearized.
+  bool has_unknown_rotation = false;
   // Within a step, the positions that the covariance changes in proportion if the whole team grows. See
   // `Mixture::begin_step`.
   std::vector<Vector2> scaled = {};
@@ -280,6 +282,7 @@ struct Mixture {
   // The distinct states of the members' height offsets, among them kNoState. It is empty if none has one.
   std::vector<int> height_states = {};
   VerticalMirror mirror = {};
+  bool is_replica = false;  // A replica has a smaller budget. See replicas.hpp.
 
   int size() const { return static_cast<int>(members.size()); }
   int poses() const { return size() + has_world; }
@@ -314,10 +317,14 @@ struct Mixture {
   // Returns the largest squared Mahalanobis distance between two hypotheses in one member's position,
   // heading or height.
   double pose_distance(const Hypothesis& one, const Hypothesis& other) const;
+  // Returns the same for the first `count` poses, without the heights. The hypotheses may be those of
+  // replicas.
+  double planar_distance(const Hypothesis& one, const Hypothesis& other, int count) const;
 
   // Removes the rigid motion that best fits the errors of the positions from each covariance. Ranges then
-  // depend only on states with small errors, and all that is hard to observe is in the headings.
-  void to_shape_frame();
+  // depend only on states with small errors, and all that is hard to observe is in the headings. All
+  // hypotheses get the frame of the `leader`, which is this mixture or one that has just done the same.
+  void to_shape_frame(const Mixture& leader);
   // A larger team with faster robots and shorter ranges gives the same measurements. That direction of the
   // state depends on the positions, so each correction of them would invent information on it, and the scale
   // would drift without bound. Between these two calls, a corrected position therefore counts as its old

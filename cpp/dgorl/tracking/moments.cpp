@@ -43,56 +43,66 @@ void add_scale_ambiguity(const Mixture& mixture, const Hypothesis& h, Poses& pos
   poses.covariance += (of_wheels + of_clutter) * change.lazyProduct(change.transpose());
 }
 
-// Returns the parameter of the offset that all ranges share, or kNoParameter.
-int find_shared_offset(const Mixture& mixture, const Component& component) {
-  for (std::size_t k = 0; k < component.sources.size(); ++k)
-    if (const int own = mixture.members.front().offsets[k];
-        own != kNoParameter && component.sources[k].type == FactorType::kRange)
-      return mixture.model->parameters[own].parent;
-  return kNoParameter;
-}
-
-// A hypothesis has only the core of an offset's prior. This adds what the whole variance of Student's
-// distribution would change, which vanishes once the ranges show the offset. `cross` is its covariance with
-// the poses.
-void add_offset_tail(const Mixture& mixture, const Hypothesis& h, int parameter, const Eigen::VectorXd& cross,
-                     Poses& poses) {
-  const int state = mixture.state_of(parameter);
-  const double variance = h.gaussian.covariance(state, state);
-  const double prior = h.widening_of(parameter) * h.prior_of(mixture.model->parameters[parameter]).variance;
-  const double gain =
-      2.0 / (mixture.model->statistics.offset_freedom * std::max(prior, variance) - 2.0 * variance);
-  poses.covariance += (gain + square(gain * h.gaussian[state])) * cross.lazyProduct(cross.transpose());
+// Returns for each hypothesis of a pool the index of the first one of its mode. A wide mode that covers the
+// best hypothesis doubts the odometry, and offers no other pose to choose.
+std::vector<std::size_t> label_modes(const Pool& pool) {
+  const Mixture& leader = pool.leader();
+  std::vector<std::size_t> out = leader.modes();
+  for (std::size_t k = 1; k < out.size(); ++k) {
+    const bool is_first = out[k] == k;
+    if (is_first && leader.pose_distance(leader.hypotheses[k], leader.best()) <= kSameMode) out[k] = 0;
+    if (!is_first) out[k] = out[out[k]];
+  }
+  const auto covers = [&](std::size_t one, std::size_t other) {
+    return leader.planar_distance(*pool.entries[one].hypothesis, *pool.entries[other].hypothesis,
+                                  leader.size()) <= kSameMode;
+  };
+  for (std::size_t k = out.size(); k < pool.entries.size(); ++k) {
+    std::size_t first = 0;
+    while (first < k && (out[first] != first || !covers(first, k))) ++first;
+    out.push_back(first == k && covers(k, 0) ? 0 : first);
+  }
+  return out;
 }
 
 }  // namespace
 
-std::vector<Pose> mean_poses(const Mixture& mixture) {
-  const std::vector<double> shares = mixture.shares();
+Pool::Pool(const Mixture& mixture) {
+  const std::vector<double> own = mixture.shares();
+  for (std::size_t k = 0; k < own.size(); ++k) entries.push_back({&mixture, &mixture.hypotheses[k], own[k]});
+}
+
+std::vector<double> Pool::shares() const {
+  std::vector<double> out;
+  for (const Entry& entry : entries) out.push_back(entry.share);
+  return out;
+}
+
+std::vector<Pose> mean_poses(const Pool& pool) {
   std::vector<Pose> out;
-  for (int k = 0; k < mixture.poses(); ++k) {
-    const double heading = mixture.best().gaussian[heading_state(k)];
+  for (int k = 0; k < pool.leader().poses(); ++k) {
+    const double heading = pool.leader().best().gaussian[heading_state(k)];
     Vector3 mean(0.0, 0.0, heading);
-    for (std::size_t j = 0; j < shares.size(); ++j) {
-      const Gaussian& g = mixture.hypotheses[j].gaussian;
-      mean += shares[j] * Vector3(g[x_state(k)], g[y_state(k)], wrap(g[heading_state(k)] - heading));
+    for (const Pool::Entry& entry : pool.entries) {
+      const Gaussian& g = entry.hypothesis->gaussian;
+      mean += entry.share * Vector3(g[x_state(k)], g[y_state(k)], wrap(g[heading_state(k)] - heading));
     }
     out.emplace_back(mean.data());
   }
   return out;
 }
 
-std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, double now,
-                            bool is_published) {
-  const int count = mixture.poses();
+std::vector<Poses> poses_at(const Pool& pool, const Component& component, double now, bool is_published) {
+  const Mixture& leader = pool.leader();
+  const int count = leader.poses();
   std::vector<SensorPlace> places;
   std::vector<UncertainMotion> forecasts(count);
   std::vector<TurnSource> sources(count, TurnSource::kOdometry);
   for (int k = 0; k < count; ++k) {
     SensorPlace& place = places.emplace_back(SensorPlace{k});
-    if (k == mixture.size() || mixture.members[k].is_beacon) continue;
+    if (k == leader.size() || leader.members[k].is_beacon) continue;
     const Segment& segment = *component.members[k].segment;
-    const double reached = mixture.members[k].stamp, lag = mixture.calibration_of(mixture.best(), k).lag;
+    const double reached = leader.members[k].stamp, lag = leader.calibration_of(leader.best(), k).lag;
     if (reached < now) forecasts[k] = segment.predict(now, component.motion);
     sources[k] = segment.turn_source(segment.uses_gyro(reached), reached);
     if (!is_published) continue;
@@ -101,15 +111,17 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
   }
   std::vector<Poses> out;
   Recycled<LinearForm> rows(count_states(count));
-  const int offset = is_published ? find_shared_offset(mixture, component) : kNoParameter;
-  const int offset_state = mixture.state_of(offset);
-  Eigen::VectorXd with_offset(count_states(count));
   std::vector<int> probed;
-  for (int k = 0; k < mixture.size() && is_published; ++k)
-    if (mixture.members[k].turn_probe != kNoState) probed.push_back(k);
-  Matrix with_probes(count_states(count), probed.size());
-  std::vector<double> product(mixture.best().gaussian.size());
-  for (const Hypothesis& h : mixture.hypotheses) {
+  Matrix with_probes(count_states(count), leader.size());
+  std::vector<double> product;
+  out.reserve(pool.entries.size());
+  for (const Pool::Entry& entry : pool.entries) {
+    const Mixture& mixture = *entry.mixture;
+    const Hypothesis& h = *entry.hypothesis;
+    probed.clear();
+    for (int k = 0; k < mixture.size() && is_published; ++k)
+      if (mixture.members[k].turn_probe != kNoState) probed.push_back(k);
+    product.resize(h.gaussian.size());
     Poses poses{Eigen::VectorXd(count_states(count)), Matrix::Zero(count_states(count), count_states(count))};
     for (int k = 0; k < count; ++k) {
       SensorPose body = locate_sensor(mixture, h, places[k], kNoParameter, false);
@@ -133,15 +145,17 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
       if (is_published && k < mixture.size())
         poses.covariance.block<2, 2>(x_state(k), x_state(k)) += spread_around_antenna(h, component, k);
     }
+    if (mixture.is_replica) {
+      out.push_back({std::move(poses.mean), out.front().covariance});
+      continue;
+    }
     for (int i = 0; i < count_states(count); ++i) {
       h.gaussian.times(rows[i], product.data());
-      if (offset_state != kNoState) with_offset[i] = product[offset_state];
       for (std::size_t j = 0; j < probed.size(); ++j)
         with_probes(i, j) = product[mixture.members[probed[j]].turn_probe];
       for (int j = 0; j <= i; ++j)
         poses.covariance(j, i) = poses.covariance(i, j) += rows[j].dot(product.data());
     }
-    if (offset_state != kNoState) add_offset_tail(mixture, h, offset, with_offset, poses);
     for (std::size_t j = 0; j < probed.size(); ++j)
       poses.covariance += weigh_other_turn_scales(mixture, h, probed[j]) *
                           with_probes.col(j).lazyProduct(with_probes.col(j).transpose());
@@ -151,11 +165,12 @@ std::vector<Poses> poses_at(const Mixture& mixture, const Component& component, 
   return out;
 }
 
-Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
-  const Eigen::VectorXd& first = parts.front().mean;
+Poses mix(const Poses* parts, const std::vector<double>& shares) {
+  const Eigen::VectorXd& first = parts->mean;
   Poses out{Eigen::VectorXd::Zero(first.size()), Matrix::Zero(first.size(), first.size())};
-  for (std::size_t k = 0; k < parts.size(); ++k) {
-    Eigen::VectorXd offset = parts[k].mean - first;
+  Eigen::VectorXd offset(first.size());
+  for (std::size_t k = 0; k < shares.size(); ++k) {
+    offset = parts[k].mean - first;
     for (Eigen::Index heading = heading_state(0); heading < offset.size(); heading += kPoseStates)
       offset[heading] = wrap(offset[heading]);
     out.mean += shares[k] * offset;
@@ -166,17 +181,26 @@ Poses mix(const std::vector<Poses>& parts, const std::vector<double>& shares) {
   return out;
 }
 
-std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Mixture& mixture) {
-  std::vector<std::size_t> mode_of = mixture.modes();
-  // A wide mode that covers the best hypothesis doubts the odometry, and offers no other pose to choose.
-  for (std::size_t k = 1; k < mode_of.size(); ++k) {
-    const bool is_first = mode_of[k] == k;
-    if (is_first && mixture.pose_distance(mixture.hypotheses[k], mixture.best()) <= kSameMode) mode_of[k] = 0;
-    if (!is_first) mode_of[k] = mode_of[mode_of[k]];
+Poses pool_moments(const std::vector<Poses>& parts, const Pool& pool) {
+  std::vector<Poses> mixtures;
+  std::vector<double> totals;
+  for (std::size_t first = 0, last = 0; first < parts.size(); first = last) {
+    std::vector<double> shares;
+    while (last < parts.size() && pool.entries[last].mixture == pool.entries[first].mixture)
+      shares.push_back(pool.entries[last++].share);
+    totals.push_back(std::accumulate(shares.begin(), shares.end(), 0.0));
+    for (double& share : shares) share /= totals.back();
+    mixtures.push_back(mix(&parts[first], shares));
+    mixtures.back().covariance = mixtures.front().covariance;
   }
+  return mix(mixtures.data(), totals);
+}
+
+std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts, const Pool& pool) {
+  const std::vector<std::size_t> mode_of = label_modes(pool);
   std::vector<std::pair<double, Poses>> modes;
   if (*std::max_element(mode_of.begin(), mode_of.end()) == 0) return modes;
-  const std::vector<double> shares = mixture.shares();
+  const std::vector<double> shares = pool.shares();
   for (std::size_t first = 0; first < parts.size(); ++first) {
     if (mode_of[first] != first) continue;
     std::vector<Poses> own;
@@ -188,7 +212,7 @@ std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts
     }
     const double total = std::accumulate(weights.begin(), weights.end(), 0.0);
     for (double& weight : weights) weight /= total;
-    modes.emplace_back(total, mix(own, weights));
+    modes.emplace_back(total, mix(own.data(), weights));
   }
   std::stable_sort(modes.begin(), modes.end(),
                    [](const auto& a, const auto& b) { return a.first > b.first; });

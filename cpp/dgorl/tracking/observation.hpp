@@ -29,11 +29,13 @@ struct Observation {
   double added_slow_variance = 0.0;  // from the pose of a sensor that the mixture does not estimate
   bool is_polar = false;  // whether the errors are arcs around the sensor, which do not change a range
   bool has_outliers = true;
-  double radio_log_odds = 0.0;  // the radio's own evidence for NLOS
-  RowKey key = {};
-  bool has_heights = false;  // whether it depends on the heights of its ends
+  double radio_log_odds = 0.0;                     // the radio's own evidence for NLOS
+  std::vector<RowKey> averaged = {}, strays = {};  // the rows that it stands for; see medians.hpp
+  bool has_heights = false;                        // whether it depends on the heights of its ends
   // The part of `height` that the members have reported [m], and its variance.
   double reported_height = 0.0, height_variance = 0.0;
+
+  double samples() const { return static_cast<double>(std::max<std::size_t>(averaged.size(), 1)); }
 };
 
 // A known or measured pose of the member b relative to the member a.

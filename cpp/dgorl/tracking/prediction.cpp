@@ -20,6 +20,8 @@ constexpr double kSignificant = 3.0;
 constexpr double kSignificantTurn = 4.0;
 // Headings that differ by more than this standard deviation [rad] do not make two velocities count as equal.
 constexpr double kLargestHeadingGap = 0.1;
+// The rotation of a formation can be linearized up to this standard deviation [rad].
+constexpr double kLinearRotation = 0.15;
 // A parameter gets a state once it changes a step by this much [m, rad] per unit.
 constexpr double kLeastEffect = 1e-3;
 // A robot that reports this share of its motion sideways has wheels that slip sideways as much as forward.
@@ -296,6 +298,9 @@ std::vector<Vector3> predict(Mixture& mixture, const std::vector<OdometryStep>& 
       add_pose_noise(h, k, step_noise(mixture, h, k, steps[k], motions[k].motion));
       if (!steps[k].sum.is_off) add_drift(mixture, h, k, steps[k]);
     }
+    h.has_unknown_rotation =
+        h.formation_size(0) == n &&
+        h.gaussian.variance_of_sum(heading_state(0), kPoseStates, n) > square(n * kLinearRotation);
   }
   return of_best;
 }

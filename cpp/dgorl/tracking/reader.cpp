@@ -5,6 +5,7 @@
 
 #include "dgorl/links/nlos.hpp"
 #include "dgorl/motion/relative.hpp"
+#include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/height_offsets.hpp"
 
 namespace dgorl {
@@ -176,8 +177,6 @@ Observation Reader::observe(int number, const Measurement& row, const A& a, cons
                 source.unit * row.sigma};
   z.has_outliers = source.kernel.type != KernelType::kNone;
   z.radio_log_odds = radio_log_odds(row.nlos);
-  z.key = key_of(row, number);
-  if (component_.is_left_out(z.key)) z.radio_log_odds += radio_log_odds(kLabelProbability);
   if (source.type == FactorType::kBearing || row.a.antenna == kOrigin) return z;
   const auto mount = [&](SensorPlace& end, const auto& owner, int antenna, double sign) {
     const Vector3 position = owner.antennas.empty() ? Vector3(0.0, 0.0, 0.0) : owner.antennas.at(antenna);
@@ -209,9 +208,50 @@ void Reader::consider_offsets(const Mixture& mixture, const Measurement& row, in
       square(source.unit * height_slope(component_, source, row.value, height)) * z.height_variance;
 }
 
-std::vector<Observation> Reader::observations(const Mixture& mixture, double from, double to) const {
-  std::vector<Observation> out;
+std::vector<Median> Reader::medians(const Mixture& mixture, double from, double to) const {
+  std::vector<Median> out;
   if (mixture.is_coasting) return out;
+  std::vector<double> covered, speeds;
+  for (int k = 0; k < mixture.size(); ++k) {
+    const Segment& segment = *component_.members[k].segment;
+    covered.push_back(std::max(segment.covered_until(to), mixture.members[k].stamp));
+    const bool may_move = !mixture.members[k].is_beacon && covered[k] > from;
+    speeds.push_back(may_move ? segment.recent_twist(covered[k], covered[k] - from).head<2>().norm() : 0.0);
+  }
+  std::vector<LinkRow> rows;
+  for_each_row(from, to, [&](int source, const Measurement& row, int a, int b) {
+    if (row.stamp > std::min(covered[a], covered[b])) return;
+    const bool is_swapped = component_.sources[source].type != FactorType::kBearing && a > b;
+    const LinkKey link = is_swapped ? LinkKey{source, b, a, 256 * row.b.antenna + row.a.antenna}
+                                    : LinkKey{source, a, b, 256 * row.a.antenna + row.b.antenna};
+    rows.push_back({link, &row, a, b});
+  });
+  std::stable_sort(rows.begin(), rows.end(),
+                   [](const LinkRow& a, const LinkRow& b) { return a.link < b.link; });
+  for (const LinkRow *first = rows.data(), *end = first + rows.size(); first != end;) {
+    const auto number = static_cast<std::size_t>(first->link[0]);
+    const Source& source = component_.sources[number];
+    const auto is_other = [&](const LinkRow& each) { return each.link != first->link; };
+    const LinkRow* last =
+        source.type == FactorType::kBearing ? first + 1 : std::find_if(first, end, is_other);
+    const double sigmas =
+        source.kernel.type == KernelType::kNone ? kAbsurd : mixture.model->statistics.clipping_sigmas;
+    const Agreement agreement{
+        sigmas * std::sqrt(white_noise(*mixture.model, mixture.best(), number)),
+        sigmas * std::sqrt(slow_variance(*mixture.model, mixture.best(), number)) / source.unit,
+        source.type == FactorType::kRange ? speeds[first->a] + speeds[first->b] : 0.0};
+    out.push_back(find_median(std::exchange(first, last), last, agreement));
+  }
+  std::stable_sort(out.begin(), out.end(), [](const Median& a, const Median& b) {
+    return std::pair(a.link[0], a.row.stamp) < std::pair(b.link[0], b.row.stamp);
+  });
+  return out;
+}
+
+std::vector<Observation> Reader::take_reached(const Mixture& mixture, std::vector<Median>& medians,
+                                              double to) const {
+  std::vector<Observation> out;
+  std::vector<Median> later;
   // Radios often measure all peers at the same time, so each member's last place is kept.
   std::vector<std::pair<std::pair<double, int>, SensorPlace>> last(mixture.size(), {{NAN, 0}, {0}});
   const auto cached = [&](int member, double stamp, int source) {
@@ -219,17 +259,25 @@ std::vector<Observation> Reader::observations(const Mixture& mixture, double fro
       last[member] = {{stamp, source}, place(mixture, member, stamp, source)};
     return last[member].second;
   };
-  for_each_row(from, to, [&](int source, const Measurement& row, int a, int b) {
-    if (row.stamp > std::min(mixture.members[a].stamp, mixture.members[b].stamp)) return;
+  for (Median& median : medians) {
+    const auto& [link, row, a, b, averaged, strays] = median;
+    if (row.stamp > std::min({mixture.members[a].stamp, mixture.members[b].stamp, to})) {
+      later.push_back(std::move(median));
+      continue;
+    }
+    const int source = static_cast<int>(link[0]);
     Observation z = observe(source, row, component_.members[a], component_.members[b], to);
     if (z.has_heights && !mixture.height_states.empty()) consider_offsets(mixture, row, a, b, to, z);
     move_to(z.a, cached(a, row.stamp, source));
     move_to(z.b, cached(b, row.stamp, source));
-    z.link = z.type != FactorType::kBearing && a > b
-                 ? LinkKey{source, b, a, 256 * row.b.antenna + row.a.antenna}
-                 : LinkKey{source, a, b, 256 * row.a.antenna + row.b.antenna};
-    if (z.type != FactorType::kRssi || !is_ranged(mixture, component_, z)) out.push_back(z);
-  });
+    z.link = link;
+    if (component_.is_left_out(averaged[averaged.size() / 2]))
+      z.radio_log_odds += radio_log_odds(kLabelProbability);
+    z.averaged = std::move(median.averaged);
+    z.strays = std::move(median.strays);
+    if (z.type != FactorType::kRssi || !is_ranged(mixture, component_, z)) out.push_back(std::move(z));
+  }
+  medians = std::move(later);
   return out;
 }
 

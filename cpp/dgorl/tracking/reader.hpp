@@ -1,6 +1,7 @@
 // Reads the measurements of a component for the tracker.
 #pragma once
 
+#include "dgorl/tracking/medians.hpp"
 #include "dgorl/tracking/observation.hpp"
 
 namespace dgorl {
@@ -37,8 +38,12 @@ class Reader {
 
   // Returns every number that the tracker reads for these times, so that equal inputs give equal results.
   std::vector<double> inputs(double from, double to) const;
-  // Returns the scalar measurements that the poses of the mixture's members have reached.
-  std::vector<Observation> observations(const Mixture& mixture, double from, double to) const;
+  // Returns the median of each link's scalar measurements that odometry covers, ordered by source and time. A
+  // bearing changes too fast for that, and is its own median.
+  std::vector<Median> medians(const Mixture& mixture, double from, double to) const;
+  // Removes and returns the medians that the poses of the mixture's members have reached.
+  std::vector<Observation> take_reached(const Mixture& mixture, std::vector<Median>& medians,
+                                        double to) const;
   std::vector<PoseObservation> poses(const Mixture& mixture, double from, double to) const;
   // Returns the fixes and the known initial poses.
   std::vector<FixObservation> fixes(const Mixture& mixture, double from, double to) const;

@@ -25,35 +25,16 @@ void add_pose_covariance(Hypothesis& h, const std::vector<int>& poses, const Mat
     }
 }
 
-}  // namespace
-
-Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp) {
-  const int n = mixture.size();
-  if (mixture.has_world) mixture.anchor = poses.segment<2>(x_state(n));
-  mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
-  Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
-  h.sources.resize(mixture.model->sources.size());
-  for (const SourceModel& source : mixture.model->sources) h.choices.is_cluttered |= source.starts_cluttered;
-  std::vector<int> all;
-  for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
-  add_pose_covariance(h, all, covariance);
-  split_by_odometry_model(mixture);
-  activate_height_offsets(mixture);
-  return {std::move(mixture), stamp, std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n)};
-}
-
-Track join_track(const Track& earlier, const Continuation& continuation, Mixture mixture,
-                 const Eigen::VectorXd& poses, const Matrix& covariance) {
+Mixture join(const Mixture& earlier, const Continuation& continuation, Mixture mixture,
+             const Eigen::VectorXd& poses, const Matrix& covariance) {
   const int n = mixture.size(), anchor = continuation.anchor;
-  const std::optional<Mixture> unfolded = with_mirror_images(earlier.mixture);
-  const Mixture& before = unfolded ? *unfolded : earlier.mixture;
-  std::vector<Aside> aside(n);
+  const std::optional<Mixture> unfolded = with_mirror_images(earlier);
+  const Mixture& before = unfolded ? *unfolded : earlier;
   std::vector<int> added;
   for (int k = 0; k < mixture.poses(); ++k) {
     const int there = continuation.poses[k];
     if (there < 0) added.push_back(k);
     if (there < 0 || k == n) continue;
-    aside[k] = earlier.aside[there];
     mixture.members[k].odometry_record = before.members[there].odometry_record;
     mixture.members[k].height = before.members[there].height;
     mixture.members[k].stamp = before.members[there].stamp;
@@ -63,6 +44,7 @@ Track join_track(const Track& earlier, const Continuation& continuation, Mixture
   mixture.inherit(before, continuation.poses, continuation.parameters,
                   std::vector<char>(before.links.size(), 1));
   mixture.mirror = before.mirror;
+  mixture.is_replica = before.is_replica;
   activate_height_offsets(mixture);
 
   const Pose origin =
@@ -82,7 +64,39 @@ Track join_track(const Track& earlier, const Continuation& continuation, Mixture
     h.gaussian.transform(rows);
     add_pose_covariance(h, added, covariance);
   }
-  return {std::move(mixture), earlier.stamp, std::move(aside), Eigen::MatrixXi::Zero(n, n), earlier.tags};
+  return mixture;
+}
+
+}  // namespace
+
+Track start_track(Mixture mixture, const Eigen::VectorXd& poses, const Matrix& covariance, double stamp) {
+  const int n = mixture.size();
+  if (mixture.has_world) mixture.anchor = poses.segment<2>(x_state(n));
+  mixture.parameter_states.assign(mixture.model->parameters.size(), kNoState);
+  Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis{Gaussian(poses)});
+  h.sources.resize(mixture.model->sources.size());
+  for (const SourceModel& source : mixture.model->sources) h.choices.is_cluttered |= source.starts_cluttered;
+  std::vector<int> all;
+  for (int k = 0; k < mixture.poses(); ++k) all.push_back(k);
+  add_pose_covariance(h, all, covariance);
+  split_by_odometry_model(mixture);
+  activate_height_offsets(mixture);
+  Replicas replicas = replicate(mixture);
+  return {std::move(mixture),          stamp, std::vector<Aside>(n),
+          Eigen::MatrixXi::Zero(n, n), {},    std::move(replicas)};
+}
+
+Track join_track(const Track& earlier, const Continuation& continuation, const Mixture& empty,
+                 const Eigen::VectorXd& poses, const Matrix& covariance) {
+  const int n = empty.size();
+  Track out{join(earlier.mixture, continuation, empty, poses, covariance), earlier.stamp,
+            std::vector<Aside>(n), Eigen::MatrixXi::Zero(n, n), earlier.tags};
+  for (int k = 0; k < n; ++k)
+    if (continuation.poses[k] >= 0) out.aside[k] = earlier.aside[continuation.poses[k]];
+  for (const Replica& replica : earlier.replicas)
+    out.replicas.push_back({join(replica.mixture, continuation, empty, poses, covariance), replica.misfit});
+  if (out.replicas.empty()) out.replicas = replicate(out.mixture);
+  return out;
 }
 
 void recall(Mixture& mixture, const std::vector<Recalled>& estimates) {

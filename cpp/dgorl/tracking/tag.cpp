@@ -2,6 +2,7 @@
 
 #include <Eigen/LU>
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "dgorl/tracking/correction.hpp"
@@ -413,7 +414,12 @@ bool Tag::is_confirmed() const { return stamp_ - found_at_ >= kRecent; }
 std::vector<TagMode> Tag::modes() const {
   std::vector<TagMode> out;
   if (!is_found()) return out;
-  const std::vector<double> shares = mixture_.shares();
+  std::vector<double> shares = mixture_.shares();
+  if (can_flip()) {  // Only the motion model tells mirror images apart, so their odds are tempered again.
+    for (double& share : shares) share = std::pow(share, mixture_.model->statistics.tempering);
+    const double total = std::accumulate(shares.begin(), shares.end(), 0.0);
+    for (double& share : shares) share /= total;
+  }
   out.push_back(mode_of(mixture_.best(), shares[0]));
   out.push_back(out.front());
   for (std::size_t k = 1; k < shares.size(); ++k) {

@@ -12,16 +12,18 @@ constexpr double kLeastCosine = 1.0 / 3.0;  // limits the noise of a mirrored be
 // Returns where the members' sensors were, according to the best hypothesis.
 class SensorLocator {
  public:
-  explicit SensorLocator(const Mixture& members) : members_(members), doubts_(members.size()) {}
+  explicit SensorLocator(Pool pool)
+      : pool_(std::move(pool)), members_(pool_.leader()), doubts_(members_.size()) {}
 
   // Also removes the errors that the members' calibration explains.
   Sighting locate(Sighting sighting);
 
  private:
   struct Doubt {
-    double position = NAN, heading = NAN;  // variances, over all hypotheses
+    double position = NAN, heading = NAN;  // variances, over all pooled hypotheses
   };
 
+  const Pool pool_;
   const Mixture& members_;
   std::vector<Doubt> doubts_;
 };
@@ -43,11 +45,11 @@ Sighting SensorLocator::locate(Sighting out) {
   Doubt& doubt = doubts_[member];
   if (std::isnan(doubt.position)) {
     doubt = {0.5 * (g.variance(sensor.rows[0]) + g.variance(sensor.rows[1])), g.variance(sensor.rows[2])};
-    const std::vector<double> shares = members_.shares();
-    for (std::size_t k = 1; k < shares.size(); ++k) {
-      const Hypothesis& h = members_.hypotheses[k];
-      doubt.position += 0.5 * shares[k] * (h.position(member) - best.position(member)).squaredNorm();
-      doubt.heading += shares[k] * square(wrap(h.gaussian[heading_state(member)] - g[heading_state(member)]));
+    for (const Pool::Entry& each : pool_.entries) {
+      const Hypothesis& h = *each.hypothesis;
+      doubt.position += 0.5 * each.share * (h.position(member) - best.position(member)).squaredNorm();
+      doubt.heading +=
+          each.share * square(wrap(h.gaussian[heading_state(member)] - g[heading_state(member)]));
     }
   }
   const int offset = members_.members[member].offsets[z.source];
@@ -102,7 +104,7 @@ bool lacks_odometry(const Track& track, const Component& component, const Radio&
 TagMode last_state(const Track& track, const Component& component, int member) {
   const Mixture& mixture = track.mixture;
   const double reached = mixture.members[member].stamp;
-  const Poses poses = mix(poses_at(mixture, component, -INFINITY, true), mixture.shares());
+  const Poses poses = mix(poses_at(Pool(mixture), component, -INFINITY, true).data(), mixture.shares());
   const Pose pose(&poses.mean[x_state(member)]);
   const Vector2 velocity = pose.rotate(component.members[member].segment->twist_at(reached).head<2>());
   return {1.0, pose.position(), velocity, poses.covariance.block<2, 2>(x_state(member), x_state(member))};
@@ -139,7 +141,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
     first = std::min(first, used_after[k]);
   }
   if (first == INFINITY) return;
-  SensorLocator locator(mixture);
+  SensorLocator locator(pool(mixture, track.replicas));
   for (const Sighting& each : reader.sightings(mixture, first, track.stamp)) {
     const bool is_member = each.member >= 0;
     if (each.z.stamp <= used_after[each.radio]) continue;

@@ -3,6 +3,7 @@
 
 #include "dgorl/tracking/correction.hpp"
 #include "dgorl/tracking/height_offsets.hpp"
+#include "dgorl/tracking/replicas.hpp"
 #include "dgorl/tracking/tag.hpp"
 
 namespace dgorl {
@@ -33,8 +34,17 @@ struct Track {
   // poses.
   Eigen::MatrixXi jumps;
   std::vector<Tag> tags = {};
+  Replicas replicas = {};
   std::optional<std::vector<TracedMeasurement>> trace = {};  // Only Tracker::trace keeps one.
 
+  // Applies a change to the mixture and to those of the replicas.
+  template <class Change>
+  void for_each_mixture(const Change& change) {
+    change(mixture);
+    for (Replica& replica : replicas) change(replica.mixture);
+  }
+  // Returns whether a measurement between two members at a time [s] is used, because neither is set aside.
+  bool uses(int a, int b, double at) const { return !aside[a].holds_at(at) && !aside[b].holds_at(at); }
   // Returns the sum over the links of their squared, normalized sums of innovations since the last
   // checkpoint, and the number of these links. Weights cannot show that all hypotheses are wrong, but this
   // statistic can.
@@ -45,7 +55,7 @@ struct Track {
   // Returns the track with which the marked members and parameters continue after a checkpoint.
   Track restarted(const std::vector<char>& members, const std::vector<char>& parameters,
                   bool keeps_world = true) const;
-  // Returns one Gaussian over the same poses and parameters, which continues by odometry alone.
+  // Returns the track that continues by odometry alone, with one Gaussian for each mixture.
   Track coasting() const;
 };
 
@@ -62,7 +72,7 @@ Track start_track(Mixture empty, const Eigen::VectorXd& poses, const Matrix& cov
 
 // Returns a track in which new members join every hypothesis of an `earlier` one. `poses` is as in
 // `start_track`. `covariance` covers only the new poses, relative to the anchor.
-Track join_track(const Track& earlier, const Continuation& continuation, Mixture empty,
+Track join_track(const Track& earlier, const Continuation& continuation, const Mixture& empty,
                  const Eigen::VectorXd& poses, const Matrix& covariance);
 
 // What an earlier track has estimated for a calibration parameter, `age` seconds ago.
@@ -92,7 +102,8 @@ struct Published {
   std::vector<std::vector<TagMode>> tags;
 };
 
-// Returns the poses of a track at its time. A member whose odometry is missing has the position of its tag.
+// Returns the pooled poses of a track and its replicas. A member whose odometry is missing has the position
+// of its tag.
 Published publish(const Track& track, const Component& component);
 
 // How well the tracker has predicted one scalar measurement between the members `a` and `b`.

@@ -45,6 +45,14 @@ void change_priors(const Mixture& mixture, Hypothesis& trial) {
   for (const auto& [parent, added] : shared) trial.gaussian.add_rank_one(added.data(), 0.0, 1.0);
 }
 
+// Returns whether the budget has room for a hypothesis that is `cost` behind the best one [nats], and that
+// does not count as variety. A copy is costly, and a large team would make one for each robot.
+bool has_room(const Mixture& mixture, double cost) {
+  const auto is_ahead = [&](const Hypothesis& h) { return h.weight >= mixture.best().weight - cost; };
+  const auto ahead = std::count_if(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_ahead);
+  return static_cast<std::size_t>(ahead) < mixture.budget();
+}
+
 // The part of a parameter that its parent does not explain.
 struct OwnPart {
   LinearForm form;
@@ -57,7 +65,7 @@ OwnPart own_part(const Mixture& mixture, const Hypothesis& h, int parameter) {
   const ParameterPrior& prior = h.prior_of(model);
   LinearForm form;
   form.add(mixture.state_of(parameter), 1.0).add(mixture.state_of(model.parent), -prior.weight);
-  const double mean = h.gaussian.value(mixture.state_of(parameter)) -
+  const double mean = h.gaussian.value(mixture.state_of(parameter)) - prior.mean -
                       prior.weight * h.gaussian.value(mixture.state_of(model.parent));
   const double variance = h.gaussian.variance(form);
   const double surplus = (square(mean) + variance) / prior.variance - 1.0;
@@ -114,7 +122,7 @@ Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
   const auto is_under_way = [&](const Hypothesis& h) {
     return h.choices == choices && h.weight >= weight - 1e-9;
   };
-  if (cost >= mixture.pruning ||
+  if (cost >= mixture.pruning || mixture.budget() == 1 ||
       std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
     return nullptr;
   Hypothesis& trial = mixture.hypotheses.emplace_back(Hypothesis(mixture.best()));
@@ -170,9 +178,10 @@ void try_other_odometry_model(Mixture& mixture, int number) {
       choices.team_model == kWideModel || member.robot >= kMaxOddRobots)
     return;
   const bool returns = choices.is_odd(member.robot);
+  const double cost = returns ? model.statistics.lowering_cost : model.statistics.odd_robot_cost;
+  if (!returns && !has_room(mixture, cost)) return;
   choices.odd.flip(member.robot);
-  Hypothesis* trial = begin_trial(mixture, choices,
-                                  returns ? model.statistics.lowering_cost : model.statistics.odd_robot_cost);
+  Hypothesis* trial = begin_trial(mixture, choices, cost);
   if (trial != nullptr && !returns) change_priors(mixture, *trial);
 }
 

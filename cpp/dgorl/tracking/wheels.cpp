@@ -69,14 +69,17 @@ void try_recoveries(Mixture& mixture, int member, const Vector3& twist) {
   const double least = mixture.best().weight - kRecoveryMargin;
   for (std::size_t k = 0, count = mixture.hypotheses.size(); k < count; ++k) {
     const Wheels before = mixture.hypotheses[k].choices.wheels_of(member);
-    if (before == Wheels::kRolling || mixture.hypotheses[k].weight < least) continue;
-    const auto branch = [&](Wheels after, double cost) {
-      Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis(mixture.hypotheses[k]));
-      h.weight -= cost;
-      change_wheels(mixture, h, member, before, after, twist);
-    };
     const bool is_stalled = before == Wheels::kStalled;
     const double cost = is_stalled ? statistics.stall_end_cost : statistics.recovery_cost;
+    const bool may_lead = mixture.hypotheses[k].weight >= least;
+    // Parked links change no odds, so an unlikely fault must fade by itself there.
+    if (before == Wheels::kRolling || !(may_lead || is_parked(twist, 1.0))) continue;
+    const auto branch = [&](Wheels after, double of_change) {
+      if (!may_lead) return;
+      Hypothesis& h = mixture.hypotheses.emplace_back(Hypothesis(mixture.hypotheses[k]));
+      h.weight -= of_change;
+      change_wheels(mixture, h, member, before, after, twist);
+    };
     branch(Wheels::kRolling, cost);
     if (is_stalled ? may_be_lost(mixture) : may_stall(mixture, twist))
       branch(is_stalled ? Wheels::kLost : Wheels::kStalled, statistics.odometry_fault_change_cost);

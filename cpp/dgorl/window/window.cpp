@@ -5,6 +5,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "dgorl/links/strays.hpp"
+
 namespace dgorl {
 namespace {
 
@@ -226,10 +228,12 @@ std::vector<Window::Row> Window::select(const Source& source, double low) const 
     if (covers(member_at(row->a), row->stamp) && covers(member_at(row->b), row->stamp))
       inside.push_back(&*row);
   const std::vector<char> is_stale = find_stale(inside, *source.table);
+  const std::vector<char> is_stray = find_strays(inside, *source.table);
   std::vector<Row> out;
   out.reserve(inside.size());
   for (std::size_t k = 0; k < inside.size(); ++k)
-    out.push_back({*inside[k], member_at(inside[k]->a), member_at(inside[k]->b), is_stale[k] != 0});
+    out.push_back(
+        {*inside[k], member_at(inside[k]->a), member_at(inside[k]->b), is_stale[k] != 0, is_stray[k] != 0});
   return out;
 }
 
@@ -276,9 +280,9 @@ Measurements Window::read(std::size_t number) const {
   Measurements out;
   reserve(rows.size(), out.stamp, out.value, out.sigma, out.height, out.antennas, out.nlos, out.key);
   for (Ends* ends : {&out.a, &out.b}) reserve(rows.size(), ends->pose, ends->at, ends->body, ends->twist);
-  for (const auto& [row, a, b, is_stale] : rows) {
+  for (const auto& [row, a, b, is_stale, is_stray] : rows) {
     const RowKey key = key_of(row, number);
-    if (is_stale || component->is_left_out(key)) {
+    if (is_stale || is_stray || component->is_left_out(key)) {
       out.discarded.push_back({a, b, row.stamp, is_stale});
       continue;
     }

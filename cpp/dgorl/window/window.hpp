@@ -200,7 +200,7 @@ struct Window {
   struct Row {
     Measurement measured;
     int a, b;
-    bool is_stale;
+    bool is_stale, is_stray;
   };
   // What the measurements are computed from.
   struct Unread {

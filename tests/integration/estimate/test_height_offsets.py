@@ -119,14 +119,16 @@ def test_known_offsets_are_the_same_as_heights_from_one_level():
 def test_an_exempt_robot_gives_the_level_of_all_own_heights():
     log = climbing_team()
     exempt = {**OFFSETS, "devices": {"r1": {"height_offset_sigma": 0}}, "period": 1.0}
-    *_, last = dgorl.localize(log, exempt, initial="known")
+    *_, before, last = dgorl.localize(log, exempt, initial="known")
     assert [p.robots for p in last.estimates["r1"].calibration.parameters if p.name == "height_offset"] == [
         ("r2",),
         ("r3",),
     ]
-    for robot, estimate in last.estimates.items():
-        own = estimate.team_pose
-        assert own.z == pytest.approx(log.true_heights[robot][-1, 1], abs=4 * own.z_sigma)
+    for robot in last.estimates:
+        # The σ of the team's poses is near its limit, so a single update may have none.
+        tick = last if last.estimates[robot].team_pose else before
+        own = tick.estimates[robot].team_pose
+        assert own.z == pytest.approx(np.interp(tick.stamp, *log.true_heights[robot].T), abs=4 * own.z_sigma)
         assert own.z_sigma < 0.4
 
 

@@ -13,7 +13,7 @@ from dgorl.estimator.tracking.priors import Prior
 from tests.support.tracker import component_of
 
 DT = 0.25
-STEPS = 40
+KEYFRAMES = 20
 NAMES = "abc"
 PAIRS = list(combinations(range(3), 2))
 STARTS = np.array([[0.0, 0.0, 0.0], [7.0, 1.0, 2.0], [3.0, 8.0, -1.0]])
@@ -25,7 +25,9 @@ J = np.array([[0.0, -1.0], [1.0, 0.0]])
 CURVATURES, SHIFT, ERRORS, OFFSETS = 9, 12, 13, 16
 """The first state of each block after the poses."""
 VARIANCES = np.array([*START_VARIANCES, *[0.01**2] * 3, 0.1**2, *[0.04**2] * 3, *[0.03**2] * 3])
-FADING = {ERRORS: np.exp(-DT / 1.5), OFFSETS: np.exp(-DT / 19.0)}
+PERIOD = 2 * DT
+"""Each link has two ranges at each keyframe, which the tracker averages."""
+FADING = {ERRORS: np.exp(-PERIOD / 1.5), OFFSETS: np.exp(-PERIOD / 19.0)}
 
 
 def rotation(angle):
@@ -86,8 +88,8 @@ class DenseFilter:
         H = H0 + np.eye(19)[ERRORS + link]
         innovation = z - D - self.x[[SHIFT, OFFSETS + link, ERRORS + link]].sum()
         bend = (across @ self.P @ across) ** 2 / (2 * D**2)
-        S = H @ self.P @ H + WHITE + bend
-        heavy_tail = max((12 + innovation**2 / S) / 13 - 1, 0) * max(S - H0 @ self.P @ H0, WHITE)
+        S = H @ self.P @ H + WHITE / 2 + bend
+        heavy_tail = max((12 + innovation**2 / S) / 13 - 1, 0) * max(S - H0 @ self.P @ H0, WHITE / 2)
         shared_bend = (min(1 / np.tanh(gap / 3.0), 20) - 1) * bend
         gain = self.P @ H / (S + heavy_tail + shared_bend)
         self.x += gain * innovation
@@ -96,14 +98,13 @@ class DenseFilter:
 
     def run(self, ranges):
         for step, values in enumerate(ranges):
-            if step % 2 == 0:
-                self.remove_rigid_motion()
-            for k in range(3):
+            self.remove_rigid_motion()
+            for k in 2 * [0, 1, 2]:
                 self.predict(k)
             for link, z in enumerate(values):
                 for first, kept in FADING.items():
                     self.age(first + link, kept)
-                yield self.update(link, z, DT if step else np.inf)
+                yield self.update(link, np.mean(z), PERIOD if step else np.inf)
 
     def tangent(self):
         to_body = np.zeros((9, 19))
@@ -117,13 +118,14 @@ def simulate(random):
     x = random.normal(DenseFilter().x, VARIANCES**0.5)
     poses = x[:9].reshape(3, 3)
     ranges = []
-    for _ in range(STEPS):
-        steps = np.array(list(map(real_step, REPORTED, x[CURVATURES:SHIFT])))
-        poses = se2.compose(poses, random.normal(steps, Q.diagonal() ** 0.5))
+    steps = np.array(list(map(real_step, REPORTED, x[CURVATURES:SHIFT])))
+    for _ in range(KEYFRAMES):
+        for _ in range(2):
+            poses = se2.compose(poses, random.normal(steps, Q.diagonal() ** 0.5))
         for first, kept in FADING.items():
             x[first : first + 3] = random.normal(kept * x[first : first + 3], ((1 - kept**2) * VARIANCES[first]) ** 0.5)
         distances = [np.linalg.norm(poses[a, :2] - poses[b, :2]) for a, b in PAIRS]
-        ranges.append(random.normal(distances + x[ERRORS:OFFSETS] + x[OFFSETS:] + x[SHIFT], WHITE**0.5).tolist())
+        ranges.append(random.normal(distances + x[ERRORS:OFFSETS] + x[OFFSETS:] + x[SHIFT], WHITE**0.5, (2, 3)).T)
     return poses, ranges
 
 
@@ -131,12 +133,13 @@ def start(ranges):
     """Return the core's tracker without branches and without estimation of noise, and its component."""
     noise = tuple(Q[np.triu_indices(3)].tolist())
     measurements = []
-    for k, values in enumerate(ranges, 1):
+    for k in range(2 * len(ranges)):
         steps = zip(NAMES, REPORTED.tolist(), strict=True)
-        measurements += (Displacement(name, (k - 1) * DT, k * DT, *step, noise) for name, step in steps)
-        measurements += (
-            Range(NAMES[a], NAMES[b], k * DT, z, WHITE**0.5) for (a, b), z in zip(PAIRS, values, strict=True)
-        )
+        measurements += (Displacement(name, k * DT, (k + 1) * DT, *step, noise) for name, step in steps)
+    for k, values in enumerate(ranges, 1):
+        for (a, b), (first, second) in zip(PAIRS, values.tolist(), strict=True):
+            measurements.append(Range(NAMES[a], NAMES[b], k * PERIOD, first, WHITE**0.5))
+            measurements.append(Range(NAMES[a], NAMES[b], k * PERIOD, second, WHITE**0.5))
     statistics = FilterStatistics(white_noise_samples=1e12, slow_error_samples=1e12)
     parameters = [CoreParameter(-1, -1, [Prior(each)]) for each in VARIANCES[CURVATURES:ERRORS]]
     source = CoreSource(3, -1, -1, True, False, 1.0, 1.0, *VARIANCES[[ERRORS, ERRORS, OFFSETS]])
@@ -153,13 +156,15 @@ def seen_from_first(poses, covariance):
 @pytest.mark.parametrize("seed", range(3))
 def test_the_core_equals_the_dense_filter(seed):
     _, ranges = simulate(np.random.default_rng(seed))
-    ranges[20][1] += 0.4  # This range lies in the heavy tail.
+    ranges[10][1] += 0.4  # These ranges lie in the heavy tail.
     dense = DenseFilter()
     innovations = list(dense.run(ranges))
     tracker, component = start(ranges)
-    run = tracker.run(component, STEPS * DT)
+    run = tracker.run(component, KEYFRAMES * PERIOD)
     assert run.weights()[0] == [1.0]
-    np.testing.assert_allclose([row[4:6] for row in tracker.trace(component, STEPS * DT)], innovations, atol=1e-5)
+    np.testing.assert_allclose(
+        [row[4:6] for row in tracker.trace(component, KEYFRAMES * PERIOD)], innovations, atol=1e-5
+    )
     poses, covariance = seen_from_first(*run.graph_state(component))
     dense_poses, dense_covariance = seen_from_first(dense.poses, dense.tangent())
     np.testing.assert_allclose(poses, dense_poses, atol=1e-5)
@@ -174,9 +179,9 @@ def test_errors_and_innovations_have_their_predicted_size():
     for _ in range(150):
         truth, ranges = simulate(random)
         tracker, component = start(ranges)
-        poses, covariance = seen_from_first(*tracker.run(component, STEPS * DT).graph_state(component))
+        poses, covariance = seen_from_first(*tracker.run(component, KEYFRAMES * PERIOD).graph_state(component))
         error = se2.between(poses, se2.between(truth[0], truth[1:])).ravel()
         squared_errors.append(error @ np.linalg.solve(covariance, error))
-        normalized += (row[4] / row[5] for row in tracker.trace(component, STEPS * DT))
+        normalized += (row[4] / row[5] for row in tracker.trace(component, KEYFRAMES * PERIOD))
     assert np.mean(squared_errors) == pytest.approx(6.0, abs=4 * np.sqrt(12 / 150))
     assert np.var(normalized) == pytest.approx(1.0, abs=0.05)

@@ -33,6 +33,9 @@ from dgorl.estimator.optimization.problem import (
 from dgorl.estimator.optimization.residuals import distances, measures_distance, slopes
 from dgorl.se2 import Array
 
+_TIE_SIGMAS = 1e-4
+"""Measurements that differ by less than this are equal."""
+
 
 @dataclass(frozen=True)
 class CoarseGraph:
@@ -219,13 +222,17 @@ def _loosen(s: Scalars) -> Scalars:
 
 def _thin(window: Window, s: Scalars, stamps: Array) -> NDArray[np.bool_]:
     """Mark the measurements (M,) that the coarse graph keeps. With a robust kernel, these are short-term medians."""
-    if s.loss.kernel == "none":
+    if s.loss.kernel == "none" or not len(stamps):
         return np.ones(len(stamps), bool)
     link, period = window.link_numbers(s), np.floor(stamps / SEARCH.coarse_link_period_s)
     order = np.lexsort((s.value, period, link))
     starts = np.flatnonzero((np.diff(link[order], prepend=-1) != 0) | (np.diff(period[order], prepend=0.0) != 0))
+    counts = np.diff(starts, append=len(order))
+    medians = s.value[order[starts + (counts - 1) // 2]].repeat(counts)
+    # Real ranges are quantized. Of equal ones, the first is kept, so that no rounding error chooses.
+    is_median = np.abs(s.value[order] - medians) <= _TIE_SIGMAS * s.sigma[order]
     is_kept = np.zeros(len(stamps), bool)
-    is_kept[order[starts + (np.diff(starts, append=len(order)) - 1) // 2]] = True
+    is_kept[np.minimum.reduceat(np.where(is_median, order, len(order)), starts)] = True
     return is_kept
 
 

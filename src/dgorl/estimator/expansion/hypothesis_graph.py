@@ -130,6 +130,12 @@ class HypothesisGraph:
         own = self.calibration
         return np.zeros(0) if own is None else own.values_of(calibration or own.shared)
 
+    def with_prior(self, prior: Calibration) -> HypothesisGraph:
+        """Return the graph whose own calibration has another prior."""
+        assert self.calibration is not None
+        information = np.asarray(np.linalg.inv(prior.covariance), float)
+        return replace(self, calibration=replace(self.calibration, expected=prior, information=information))
+
     def window_at(self, values: Array) -> Window:
         """Return the window with the calibration ``values`` (p,) of one optimum applied."""
         if self.calibration is None:

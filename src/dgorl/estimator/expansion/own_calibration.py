@@ -11,14 +11,16 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.calibration.effects import GraphParameters, find_parameters
-from dgorl.estimator.optimization.calibration.priors import expected_covariance, find_provenance
+from dgorl.estimator.optimization.calibration.priors import find_search_prior
 from dgorl.estimator.optimization.graph.window import Window
 from dgorl.estimator.optimization.problem import Problem
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, OFFSETS, Calibration
 from dgorl.estimator.sensors.priors import presumed_model, spread_of
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
@@ -41,6 +43,13 @@ class OwnCalibration(GraphParameters):
     expected: Calibration
     information: Array
     """The mean and the information matrix (p, p) of the prior."""
+    presumed: Calibration
+    """The offsets of the links that a calibration has not estimated."""
+
+    @cached_property
+    def is_offset(self) -> NDArray[np.bool_]:
+        """Which parameters (p,) are range offsets."""
+        return np.array([parameter.name == OFFSET.name for parameter in self.parameters])
 
     @cached_property
     def _is_scale(self) -> Array:
@@ -48,7 +57,8 @@ class OwnCalibration(GraphParameters):
 
     def values_of(self, calibration: Calibration) -> Array:
         """Return the values (p,) that give this calibration."""
-        change = calibration.values_of(self.parameters) - self.shared.values_of(self.parameters)
+        complete = calibration.completed_by(self.presumed)
+        change = complete.values_of(self.parameters) - self.shared.values_of(self.parameters)
         return np.where(self._is_scale, np.expm1(change), change)
 
     def calibration_at(self, values: Array) -> Calibration:
@@ -70,7 +80,12 @@ class OwnCalibration(GraphParameters):
 def without_own(calibration: Calibration) -> Calibration:
     """Return a calibration in which the parameters that hypotheses estimate have their configured values."""
     own = [parameter for parameter in calibration.parameters if parameter.name in _NAMES]
-    return calibration.with_values(own, np.zeros(len(own)))
+    return without_offsets(calibration.with_values(own, np.zeros(len(own))))
+
+
+def without_offsets(calibration: Calibration) -> Calibration:
+    """Return a calibration without any estimate of the range offsets."""
+    return calibration.marginal([each for each in calibration.parameters if each.name != OFFSET.name])
 
 
 def can_calibrate(view: MeasurementView, segments: int) -> bool:
@@ -83,12 +98,12 @@ def find_own_calibration(view: MeasurementView, window: Window, now: float) -> O
     if not can_calibrate(view, len(window.layout)) or not any(s.kind in _KINDS for s in window.problem.scalars):
         return None
     found = find_parameters(window, _NAMES, window.problem.initial)
-    prior = expected_covariance(found.parameters, view.given, find_provenance(view, now)[0])
-    expected = _narrow_by_learned(Calibration(found.parameters, np.zeros(len(prior)), prior), view, now)
+    presumed = view.sensors.presumed_offsets(found.parameters)
+    prior = find_search_prior(view, found.parameters, now)
+    expected = _narrow_by_learned(Calibration(found.parameters, presumed.values_of(found.parameters), prior), view, now)
     information = np.asarray(np.linalg.inv(expected.covariance), float)
-    return OwnCalibration(
-        found.parameters, found.odometry, found.scalars, view.sensors.calibration, expected, information
-    )
+    shared = view.sensors.calibration.completed_by(presumed)
+    return OwnCalibration(found.parameters, found.odometry, found.scalars, shared, expected, information, presumed)
 
 
 def _narrow_by_learned(prior: Calibration, view: MeasurementView, now: float) -> Calibration:

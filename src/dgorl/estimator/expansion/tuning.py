@@ -91,6 +91,15 @@ class SearchTuning:
     least_scale: float = 0.05
     """The lower limit of a hypothesis's factor on an odometry scale, whose logarithm must exist."""
 
+    offset_checkpoints: int = 3
+    offset_window_s: float = 90.0
+    """While wide offsets may fit, they are weighed once in this many checkpoints, by the data of this many seconds."""
+    explained_share: float = 1 / 3
+    offset_confirmation_s: tuple[float, float] = (10.0, 45.0)
+    """Wide offsets must stay the same for the first time if they remove that share of the cost, or else the second."""
+    usual_shortest_distance_m: float = 3.0
+    """The first guess of a wide offset is that the shortest ranges have this true length."""
+
     max_hypotheses: int = 8
     """The largest number of alternative arrangements that are kept for robots that are not merged yet."""
     pruning_margin: float = 14.0

@@ -80,7 +80,7 @@ def verify(
         return None  # RSSI needs minutes to tell two solutions apart.
     shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
     coarse = coarsen(graph, shapes.poses)
-    start = np.concatenate([_extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
+    start = np.concatenate([extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
     values = graph.values_of(tracked.view.sensors.calibration)
     prior = _hold(component, graph)
     held = _with_prior(graph, prior).optimize(start[None], values, SEARCH.coarse_tolerance)
@@ -139,7 +139,7 @@ def _without_prejudice(sensors: Sensors) -> Sensors:
     return replace(fresh, left_out=LeftOut(), odometry_factors=factors, learned={})
 
 
-def _extend_back(step: Step, key: SegmentKey, component: Component, first: int) -> Array:
+def extend_back(step: Step, key: SegmentKey, component: Component, first: int) -> Array:
     """Return the poses (K, 3) of a segment from the keyframe ``first`` on. Older ones are dead-reckoned backward."""
     known = component.sequences[key]
     if first >= known.first:

@@ -21,6 +21,7 @@ class Veto(Enum):
     UNFIT = auto()
     HELD = auto()
     UNDETERMINED = auto()
+    OTHER_OFFSETS = auto()
 
 
 def report_veto(veto: Veto, keys: Iterable[SegmentKey], **numbers: float) -> None:

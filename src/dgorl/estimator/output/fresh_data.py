@@ -13,15 +13,15 @@ from dgorl.estimate import Estimate, FreshData, PeerEstimate
 from dgorl.estimator.output.dead_reckoning import Step, Twist
 from dgorl.estimator.output.range_bounds import RangeRows, horizontal, link_offset
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration, Learned, Sensors
+from dgorl.estimator.sensors.models import Calibration, Sensors
 from dgorl.estimator.sensors.range import RANGE_SCALE
 from dgorl.estimator.store.arrivals import RecentOdometry
 from dgorl.measurements import Movement, Odometry, Range
 from dgorl.sensing.kinds import KINDS
 from dgorl.sensing.radio import antennas_of
 
-_Known = tuple[Calibration, Mapping[str, Learned]]
-"""The calibration of the team, and what its robots had in their last track."""
+_Known = tuple[Calibration, Sensors]
+"""The calibration of the team, and the sensor models that hold outside its tracks."""
 _NOTHING = FreshData()
 _calibrate = next(kind.calibrated for kind in KINDS if kind.measurement is Range)
 
@@ -39,12 +39,12 @@ class _Link(NamedTuple):
 
 
 def _find_link(configuration: Configuration, known: _Known, ego: str, name: str, peer: PeerEstimate) -> _Link:
-    calibration, learned = known
+    calibration, sensors = known
     own, other = (antennas_of(configuration, each) for each in (ego, name))
     scale = exp(calibration.value(RANGE_SCALE.name))
     rise = (peer.z or 0.0) + other[""][2] - own[""][2]
     lever_arm = sum(max(hypot(x, y) for x, y, _ in each.values()) for each in (own, other))
-    return _Link(scale, link_offset(calibration, learned, ego, name), rise, lever_arm)
+    return _Link(scale, link_offset(calibration, sensors, ego, name), rise, lever_arm)
 
 
 def collect_fresh_data(
@@ -117,7 +117,7 @@ class FreshDataReader:
             found[estimate.robot] = FreshData(twist=own.twist, twist_age=own.age)
         for name, each in arrived.items():
             if (link := self._links.get(name)) is None:
-                known = self._sensors.calibration, self._sensors.learned
+                known = self._sensors.calibration, self._sensors
                 link = _find_link(self._configuration, known, estimate.robot, name, estimate.peers[name])
                 self._links[name] = link
             ranges = self._convert(each.own, link, now) + self._convert(each.other, link, now)

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from math import exp, hypot, sqrt
 
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration, Learned, Parameter
+from dgorl.estimator.sensors.models import Calibration, Parameter, Sensors
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.store.view import MeasurementView
 
@@ -38,7 +38,7 @@ class RecentRanges:
         of the ranges must agree on a bound, so that a single outlier only widens them.
         """
         rows = self.rows[peer]
-        offset = link_offset(self._calibration, self._view.sensors.learned, self._ego, peer)
+        offset = link_offset(self._calibration, self._view.sensors, self._ego, peer)
         scale = exp(self._calibration.value(RANGE_SCALE.name))
         oldest = rows[0][0] - OUTPUT.bounding_span_s
         own, other = (list(self._view.mounted(name).values()) for name in (self._ego, peer))
@@ -58,13 +58,16 @@ class RecentRanges:
         return max(sorted(lows)[(len(lows) - 1) // 2], 0.0), sorted(highs)[len(highs) // 2]
 
 
-def link_offset(calibration: Calibration, learned: Mapping[str, Learned], ego: str, peer: str) -> float:
+def link_offset(calibration: Calibration, sensors: Sensors, ego: str, peer: str) -> float:
     """Return the offset of a link in meters. Outside a track, it is what its radios had in their last one."""
     pair = Parameter(OFFSET.name, tuple(sorted((ego, peer))))
     if pair in calibration:
         return calibration.value(pair.name, *pair.robots)
+    learned = sensors.learned
     known = [learned[name].estimate for name in pair.robots if name in learned]
-    shared = known[0].value(OFFSET.name) if known else 0.0  # A radio that is not known is like the others.
+    if not known or sensors.wide_offsets:
+        return float(sensors.wide_offsets.of_pairs([pair.robots])[0])
+    shared = known[0].value(OFFSET.name)  # A radio that is not known is like the others.
     return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
 
 

@@ -33,6 +33,7 @@ from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settl
 from dgorl.estimator.pipeline.steps.split import continue_coasting, split_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.pipeline.steps.verify import run_verifications
+from dgorl.estimator.pipeline.steps.weigh_offsets import weigh_tracked_offsets
 from dgorl.estimator.pipeline.trace import extend_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.view import MeasurementView
@@ -49,7 +50,7 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
     now = previous.stamp + CHECKPOINT_INTERVAL
     failures = Failures()
     radios = previous.radios
-    result = Checkpoint(now, members=previous.members, jumps=previous.jumps)
+    result = Checkpoint(now, members=previous.members, jumps=previous.jumps, wide_offsets=previous.wide_offsets)
     with collect_events(now) as events, failures.guard(segment.key for segment in view.segments):
         if ego is not None and view.exceeds_neighborhood:
             previous, view = restrict_to_neighborhood(previous, view, ego, now)
@@ -79,7 +80,9 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
     step = Step.at(calibrated.applied_to(view), now)
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
-        verified = run_verifications(report_doubts(calibrated, given, step), given, step, failures)
+        questioned = weigh_tracked_offsets(report_doubts(calibrated, given, step), step)
+        step = Step.at(questioned.applied_to(view), now)
+        verified = run_verifications(questioned, given, step, failures)
         settled = settle_disputes(verified, find_fix_tests(followed.runs), view.given.fix_patience)
         remembered = remember_calibration(settled)
         split = split_components(remembered, step.view)

@@ -19,6 +19,7 @@ from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry_faults import OdometryFaults, revise_odometry_faults
 from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.sensors.wide_offsets import OffsetDoubts, WideOffsets
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
@@ -53,6 +54,8 @@ class Checkpoint:
     """The estimated noise of each tracked robot's odometry."""
     calibration: Calibration = field(default_factory=Calibration)
     """The estimated calibration parameters of the sensors."""
+    wide_offsets: WideOffsets = field(default_factory=WideOffsets, kw_only=True)
+    offset_doubts: OffsetDoubts = field(default_factory=OffsetDoubts, kw_only=True)
     members: frozenset[str] | None = None
     """The robots and beacons in the estimated neighborhood, or None if the whole team is estimated."""
     has_shadowing: bool = False
@@ -170,5 +173,5 @@ class Checkpoint:
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
             findings = self.tagged_robots, self.odometry_faults, self.learned, self.world.replaced_at
-            self._sensors.append(Sensors(self.calibration, *noises, *findings))
+            self._sensors.append(Sensors(self.calibration, *noises, *findings, self.wide_offsets, self.offset_doubts))
         return self._sensors[0]

@@ -26,6 +26,7 @@ from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.estimator.sensors.priors import Spread, presumed_model, spread_of
 from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.sensors.wide_offsets import OffsetDoubts, WideOffsets, count_shared_radios
 from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import offset_sigma
@@ -314,6 +315,9 @@ class Sensors:
     """Each robot's calibration when it was last confirmed, with which it starts after a merge."""
     world_replaced_at: float = -inf
     """Known world poses from before this time in seconds belong to a discarded world frame."""
+    wide_offsets: WideOffsets = field(default_factory=WideOffsets)
+    """The mean of the prior of the range offsets. It applies to each link that ``calibration`` lacks."""
+    offset_doubts: OffsetDoubts = field(default_factory=OffsetDoubts)
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 
@@ -328,6 +332,15 @@ class Sensors:
             vars(known)["radio"] = self.calibration.radio(configuration.radio)
             self._applied[:] = configuration, known
         return self._applied[1]
+
+    def presumed_offsets(self, parameters: Sequence[Parameter]) -> Calibration:
+        """Return the wide offsets of the links among some parameters, with the covariance that they add to a prior."""
+        if not self.wide_offsets:
+            return Calibration()
+        links = tuple(each for each in parameters if each.name == ranging.OFFSET.name)
+        pairs = [each.robots for each in links]
+        covariance = STATISTICS.sensors.found_range_offset_m**2 * count_shared_radios(pairs)
+        return Calibration(links, self.wide_offsets.of_pairs(pairs), covariance)
 
     def odometry_noise(self, robot: str) -> tuple[float, float, float]:
         """Return the factors on the variances of a robot's odometry in x, y and heading."""
@@ -350,6 +363,9 @@ class Sensors:
         table = np.zeros((2, len(robots) + 1, len(robots) + 1))
         table[1] = sqrt(self.noise.get((kind,), 1.0))
         offset, of_pair = OFFSETS.get(kind, ("", False))
+        if offset == ranging.OFFSET.name and self.wide_offsets:
+            of_radios = list(map(self.wide_offsets.of_radio, robots))
+            table[0, :-1, :-1] = np.add.outer(of_radios, of_radios)
         for (name, ends), value in zip(self.calibration.parameters, self.calibration.values.tolist(), strict=True):
             if name == offset and rows.keys() >= set(ends):
                 for a, b in product(rows[ends[0]], rows[ends[1]] if of_pair else range(len(robots))):

@@ -169,6 +169,26 @@ class SensorPriors:
     shared_range_offset_m: float = 0.126  # fitted
     own_range_offset_m: float = 0.067  # fitted
     """The offset of a pair is the sum of those of its two radios, each of which includes the shared one."""
+    wide_range_offset_m: float = 1.5  # chosen
+    wide_offset_cost: float = 5.0  # chosen
+    """The offset of a radio that nobody has calibrated, and the evidence that such radios need."""
+    least_wide_offset_m: float = 1.0  # chosen
+    """A smaller offset of a link lies within 4 σ of the narrow prior, whose heavy tail then suffices."""
+    wide_offset_share: float = 0.15  # chosen
+    offset_doubts_m: tuple[float, float] = (0.6, 0.85)  # chosen
+    """While both priors fit equally, the wide one has this share of the published covariance, within these limits of σ.
+
+    An error of 2 σ under the wide prior then stays within 5 published σ. There is no doubt if the two priors' distances
+    differ by less than the upper limit, and the ranges soon show a much larger difference.
+    """
+    least_offset_gain: float = 0.25  # chosen
+    """Wide offsets that gain less are not covered, or a column with good radios would never have a small σ."""
+    found_range_offset_m: float = 0.4  # chosen
+    """The error of each radio's offset once a wide one has been found."""
+    largest_uwb_noise_m: float = 0.3  # chosen
+    """The statistics of multipath hold up to this white noise. Beyond it, the clutter grows in proportion."""
+    coarseness_of_multipath: float = 2.0  # chosen
+    """With this many times that noise, multipath mimics wide offsets. They are then only covered, and never adopted."""
     range_scale: float = 0.002  # chosen
     """Without two surveyed beacons, a wider prior only lets the ranges take the blame for an error of all wheels."""
     surveyed_range_scale: float = 0.027  # chosen

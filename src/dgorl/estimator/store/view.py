@@ -22,6 +22,7 @@ from dgorl.estimator.store.tables import Rows, Table
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import START_SIGMA, WORLD, Fix, RelativePose
+from dgorl.runtime.deferred import Deferring, changed
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
@@ -30,7 +31,7 @@ if TYPE_CHECKING:  # These modules are loaded only if there are heights or beaco
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
-class MeasurementView:
+class MeasurementView(Deferring):
     """Read access to the measurements of a store, under one set of sensor models.
 
     A view copies no measurement, so it shows what the store holds when it is read. ``MeasurementStore`` explains the
@@ -62,7 +63,7 @@ class MeasurementView:
 
     def with_sensors(self, sensors: Sensors) -> MeasurementView:
         """Return a view of the same measurements under other sensor models."""
-        return replace(self, sensors=sensors, configuration=sensors.applied_to(self.given))
+        return changed(self, sensors=sensors, configuration=sensors.applied_to(self.given))
 
     def leaving_out(self, rows: LeftOut) -> MeasurementView:
         """Return a view whose factor graphs omit these rows, instead of the present ones."""

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.configuration import ANTENNA_MARK, Configuration, supplied_names
-from dgorl.estimator.optimization.calibration.priors import find_provenance, typical_rssi_noise
+from dgorl.estimator.optimization.calibration.priors import find_coarseness, find_provenance, typical_rssi_noise
 from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import MODELS
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
@@ -30,7 +30,7 @@ from dgorl.estimator.sensors.models import (
 from dgorl.estimator.sensors.noise import Noise
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS, build_site
 from dgorl.estimator.sensors.priors import supplied_sigma
-from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
+from dgorl.estimator.sensors.statistics import STATISTICS, FilterStatistics, TrackerStatistics
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.priors import Circumstances, ModelNoise, ModelPriors, Prior, TeamPriors
@@ -210,7 +210,8 @@ def judge_sensors(view: MeasurementView, now: float) -> Circumstances:
     """Return what the measurements up to ``now`` seconds show about the sensors."""
     precise = (view.tables[kind].between(view.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
     stating = frozenset(robot for robot in view.trajectories if view.covariance_since.get(robot, inf) < now)
-    return Circumstances(*find_provenance(view, now), any(map(len, precise)), stating)
+    of_ranges = view.sensors.wide_offsets, find_coarseness(view, now)
+    return Circumstances(*find_provenance(view, now), any(map(len, precise)), stating, *of_ranges)
 
 
 def build_model(
@@ -245,9 +246,8 @@ def build_model(
     lowest, highest = statistics.odometry_levels if learns and configuration.motion.learned_noise else (0, 0)
     has_scale = team.has_baseline or "ranging.scale" in supplied_names(configuration)
     jump = TRACKING.jump_factor
-    has_tail = supplied_sigma("range_bias", configuration) is None
     core = _core.TrackerModel(
-        statistics=statistics.filter if has_tail else replace(statistics.filter, offset_freedom=inf),
+        statistics=_adapt_filter(statistics.filter, configuration, circumstances.coarseness),
         parameters=parameters,
         sources=[_describe_source(team, kind, index, noise.get(kind.name)) for kind in KINDS],
         odometry_models=team.probabilities,
@@ -270,6 +270,17 @@ def build_model(
             role if key.beacon else role._replace(robot=numbers[key.robot], odometry_models=team.noise_of(key.robot))
         )
     return TrackerModel(priors, team.probabilities, core, roles, beacons, noise)
+
+
+def _adapt_filter(usual: FilterStatistics, configuration: Configuration, coarseness: float) -> FilterStatistics:
+    """Return the statistics with the clutter of these radios. A stated prior of their offsets has no heavy tail."""
+    has_tail = supplied_sigma("range_bias", configuration) is None
+    return replace(
+        usual,
+        offset_freedom=usual.offset_freedom if has_tail else inf,
+        clutter_bias=coarseness * usual.clutter_bias,
+        clutter_sigma=coarseness * usual.clutter_sigma,
+    )
 
 
 def _antenna_offset_sigma(configuration: Configuration, statistics: TrackerStatistics) -> float:

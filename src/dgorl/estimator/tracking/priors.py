@@ -34,7 +34,9 @@ from dgorl.estimator.sensors.models import (
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_model, spread_of, supplied_sigma
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics
+from dgorl.estimator.sensors.wide_offsets import WideOffsets
 from dgorl.sensing.height_offsets import offset_sigma
 
 _TURN_SCALES = ("turn_scale", "spot_turn_scale")
@@ -76,6 +78,9 @@ class Circumstances(NamedTuple):
     """Whether any measurement is precise enough to show a turn scale."""
     with_covariance: frozenset[str]
     """The robots whose odometry states its noise."""
+    wide_offsets: WideOffsets = WideOffsets()
+    coarseness: float = 1.0
+    """See ``find_coarseness``."""
 
 
 @dataclass(frozen=True)
@@ -134,7 +139,20 @@ class TeamPriors:
 
     def parameters(self) -> dict[Parameter, ModelPriors]:
         """Return the priors of all parameters of the sensors, parents first."""
-        return dict((*self._odometry_priors(), *self._sensor_priors()))
+        priors = dict((*self._odometry_priors(), *self._sensor_priors()))
+        if not self.circumstances.wide_offsets:
+            return priors
+        return priors | {
+            each: self._with_wide_offset(each, priors[each]) for each in priors if each.name == OFFSET.name
+        }
+
+    def _with_wide_offset(self, parameter: Parameter, narrow: ModelPriors) -> ModelPriors:
+        """Return the prior of a radio's offset, or of the part that all radios share, around its wide offset."""
+        wide = self.circumstances.wide_offsets
+        mean = wide.of_radio(parameter.robots[0]) - wide.typical if parameter.robots else wide.typical
+        added = self.statistics.sensors.found_range_offset_m**2 if parameter.robots else 0.0
+        priors = (each._replace(mean=mean, variance=each.variance + added) for each in narrow.priors)
+        return narrow._replace(priors=tuple(priors))
 
     def site_parameters(self) -> dict[Parameter, ModelPriors]:
         """Return the prior of the NLOS bias of an obstacle, if the site has a map."""

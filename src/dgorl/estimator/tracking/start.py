@@ -12,9 +12,11 @@ from dgorl.estimator.optimization.graph.marginalization import relative_covarian
 from dgorl.estimator.optimization.graph.window import load_into_core
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.sensors.parameter import Parameter
+from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.model import TrackerModel, build_model, judge_sensors
+from dgorl.estimator.tracking.priors import ModelPriors
 from dgorl.estimator.tracking.track import Paths, Track
 from dgorl.se2 import Array
 
@@ -77,6 +79,8 @@ def _join(
     anchor = min(spreads, key=lambda k: (is_late[k], members[k].beacon, np.trace(spreads[k])))
     # The odometry of a new segment may count its height from another level.
     renewed = {Parameter(HEIGHT_OFFSET, (members[k].robot,)) for k in new}
+    offsets = {each: prior for each, prior in model.priors.items() if each.name == OFFSET.name}
+    renewed |= {each for each, prior in offsets.items() if _has_other_mean(earlier.model.priors.get(each), prior)}
     parameters = [-1 if each in renewed else earlier.model.index.get(each, -1) for each in model.priors]
     core = earlier.core.start().join(
         model.core, loaded, model.roles, poses.ravel(), spreads[anchor], continued, parameters, anchor
@@ -89,6 +93,10 @@ def _join(
     elif WORLD_KEY in added:
         old = _transform(se2.inverse(T_track_graph), old)
     return core, old | added
+
+
+def _has_other_mean(before: ModelPriors | None, now: ModelPriors) -> bool:
+    return before is not None and before.priors[0].mean != now.priors[0].mean
 
 
 def _transform(T_new_old: Array, paths: Paths) -> dict[SegmentKey, PoseSequence]:

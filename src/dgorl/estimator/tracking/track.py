@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
-from math import floor, inf, log, nan, sqrt
+from math import atan2, cos, floor, inf, log, nan, sin, sqrt
 
 import numpy as np
 
-from dgorl import _core
+from dgorl import _core, se2
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.graph.component import (
     WORLD_POSES,
@@ -30,6 +30,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.sensors.odometry_faults import OdometryFault, OdometryFaults
+from dgorl.estimator.sensors.wide_offsets import OffsetDoubts
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
@@ -376,6 +377,11 @@ class Run:
         factor = self.widening
         keys = track.component.segments
         (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
+        doubts = view.sensors.offset_doubts
+        if any(doubts.variances.get(key.robot) for key in keys):
+            added = spread_by_doubts(poses, keys, doubts)
+            covariance = covariance + added
+            modes = [(share, (at, spread + added)) for share, (at, spread) in modes]
         solution = Solution(window.poses(), 0.0, 0, "tracked", covariance[: 3 * len(keys), : 3 * len(keys)])
         make_window = partial(window_of, view, Component(track.component.sequences), window)
         stalled = frozenset([key for key, p in zip(keys, self.core.stall_probabilities(), strict=True) if p > 0.5])
@@ -390,6 +396,24 @@ class Run:
         found = Tags(track.members, tuple(map(TagState._make, tags)), with_tags[0], factor * with_tags[1])
         contradicted = frozenset(tag.name for tag in found.states if tag.modes and tag.is_contradicted)
         return replace(state, contradicted=contradicted, tags=found)
+
+
+def spread_by_doubts(poses: Array, keys: Sequence[SegmentKey], doubts: OffsetDoubts) -> Array:
+    """Return the covariance (3n, 3n) that doubts about their offsets give the poses (n, 3) of some members.
+
+    The world may follow as a last pose. Among beacons, an offset can move a robot in any direction. Otherwise both ends
+    of a link share it, and move away from the middle of the team, or toward it.
+    """
+    middle = se2.between(poses, np.append(poses[: len(keys), :2].mean(axis=0), 0.0))
+    has_beacons = any(key.beacon for key in keys)
+    covariance = np.zeros((poses.size, poses.size))
+    for k, key in enumerate(keys):
+        angle = atan2(middle[k, 1], middle[k, 0])
+        direction = np.array([cos(angle), sin(angle)])
+        shape = np.eye(2) if has_beacons else np.outer(direction, direction) / 2
+        variance = 0.0 if key.beacon else doubts.variances.get(key.robot) or 0.0
+        covariance[3 * k : 3 * k + 2, 3 * k : 3 * k + 2] = variance * shape
+    return covariance
 
 
 def excess_of(misfit: tuple[float, float]) -> float:

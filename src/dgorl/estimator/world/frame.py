@@ -85,6 +85,8 @@ class WorldFrame:
 
     def begin_interval(self) -> WorldFrame:
         """Return the record of a checkpoint without the events that led up to it."""
+        if not (self.fused_poses or self.relocated or self.moved_by):
+            return self
         return replace(self, fused_poses=(), relocated=frozenset(), moved_by=())
 
     def conclude(self, now: float) -> WorldFrame:

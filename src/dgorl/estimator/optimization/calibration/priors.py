@@ -25,6 +25,7 @@ from dgorl.estimator.sensors.models import (
     supplied_groups,
 )
 from dgorl.estimator.sensors.priors import supplied_sigma
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_BEARING_SIGMA, DEFAULT_RANGE_SIGMA
@@ -88,6 +89,19 @@ def find_provenance(view: MeasurementView, now: float) -> tuple[Provenance, bool
     return Provenance.DECLARED if is_declared else Provenance.UNKNOWN, has_shadowing
 
 
+def find_coarseness(view: MeasurementView, now: float) -> float:
+    """Return by how many times the noise of the ranges exceeds that of UWB radios, or 1 if it does not.
+
+    A radio's noise and its errors from multipath both grow as its bandwidth falls, as from UWB to WiFi.
+    """
+    sigmas = view.tables["range"].between(view.horizon(now), now, ends=False).sigma
+    if not len(sigmas):
+        return 1.0
+    known = view.sensors.estimated_noise.get("range")
+    noise = float(sigmas.mean()) * sqrt(max(known.white, 1.0) if known else 1.0)
+    return max(noise / STATISTICS.sensors.largest_uwb_noise_m, 1.0)
+
+
 def typical_rssi_noise(configuration: Configuration) -> tuple[float, float]:
     """Return the first guess of the variances of fading and shadowing in dB². A supplied ``sigma_db`` scales both."""
     fading, shadowing = CALIBRATION.typical_fading_db**2, CALIBRATION.typical_shadowing_db**2
@@ -123,3 +137,9 @@ def expected_covariance(parameters: Sequence[Parameter], configuration: Configur
     shares = {name: expected_share(name, configuration, provenance) for name in {each.name for each in parameters}}
     factors = np.array([shares[parameter.name] for parameter in parameters])
     return np.asarray(prior_covariance(parameters, configuration) * np.outer(factors, factors))
+
+
+def find_search_prior(view: MeasurementView, parameters: Sequence[Parameter], now: float) -> Array:
+    """Return the covariance (p, p) of the prior with which the search estimates parameters at ``now`` seconds."""
+    prior = expected_covariance(parameters, view.given, find_provenance(view, now)[0])
+    return prior + view.sensors.presumed_offsets(parameters).covariance_of(parameters)

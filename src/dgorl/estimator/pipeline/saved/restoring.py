@@ -17,6 +17,8 @@ from dgorl.estimator.pipeline.steps.calibrate import calibrate
 from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.models import TEAM, Calibration, Learned, Parameter
+from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.sensors.wide_offsets import WideOffsets
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
@@ -65,6 +67,8 @@ def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Check
     jumps = {(a, b): count + 1 for a, b, count in state.jumps}
     sources = Sources({robot: SourceRecord(SourceState.DISTRUSTED, since) for robot, since in state.distrusted})
     checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, world=WorldFrame(sources))
+    offsets = {robot: own[OFFSET.name][0] for robot, own in state.calibration.items() if OFFSET.name in own}
+    checkpoint = replace(checkpoint, wide_offsets=WideOffsets(offsets).unless_narrow())
     step = Step.at(checkpoint.applied_to(view), stamp)
     failures = Failures()
     tracks = []

@@ -4,6 +4,7 @@
 - ``track`` runs the tracker.
 - ``judge_tracked`` reports what the tracker has found to the life cycle.
 - ``calibrate`` gives the factor graphs the newest calibration.
+- ``weigh_offsets`` tries wide offsets of the radios, here and before each merge.
 - ``verify`` compares the tracks with a fresh search.
 - ``settle_disputes`` decides between the team and the fixes that it rejects.
 - ``split`` divides the components that have lost contact.

@@ -14,7 +14,7 @@ from dataclasses import replace
 from random import Random
 
 from dgorl.errors import Undetermined
-from dgorl.estimator.expansion.own_calibration import without_own
+from dgorl.estimator.expansion.own_calibration import without_offsets, without_own
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.verification import Contradiction, verify
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, Robots, State
@@ -76,8 +76,7 @@ def report_contradiction(checkpoint: Checkpoint, track: Track, found: Contradict
 def _without_range_offsets(checkpoint: Checkpoint, track: Track) -> Checkpoint:
     """The radios share a part of their offset, so a wrong distance has distorted all of them."""
     tracks = (each.without_parameters(OFFSET.name) if each is track else each for each in checkpoint.tracks)
-    others = [each for each in checkpoint.calibration.parameters if each.name != OFFSET.name]
-    return replace(checkpoint, tracks=tuple(tracks), calibration=checkpoint.calibration.marginal(others))
+    return replace(checkpoint, tracks=tuple(tracks), calibration=without_offsets(checkpoint.calibration))
 
 
 def _verify_track(

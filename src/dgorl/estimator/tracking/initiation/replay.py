@@ -22,7 +22,7 @@ from dgorl import _core
 from dgorl.estimator.expansion.dead_reckoned import orient_parked
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.calibration.likelihood import find_evidence
-from dgorl.estimator.optimization.calibration.priors import expected_covariance, find_provenance
+from dgorl.estimator.optimization.calibration.priors import find_search_prior
 from dgorl.estimator.optimization.calibration.scatter import measure_scatter
 from dgorl.estimator.optimization.graph.component import (
     Component,
@@ -136,7 +136,7 @@ def _spread_by_offsets(view: MeasurementView, window: Window, rows: Indices, now
     found = find_evidence(view, window, window.problem.initial, rows, [OFFSET.name])
     if found is None:
         return 0.0
-    prior = expected_covariance(found.parameters, view.given, find_provenance(view, now)[0])
+    prior = find_search_prior(view, found.parameters, now)
     return np.asarray(found.moved @ prior @ found.moved.T)
 
 

@@ -1,0 +1,168 @@
+"""Lets a wide prior of the range offsets compete with the narrow one.
+
+A radio's offset is nearly always small, and sometimes many meters. A wide prior alone would let a wrong arrangement fit
+wherever the geometry hides the offset, as in a column. It therefore wins only by explaining ranges that the narrow one
+cannot.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from math import hypot, tanh
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from dgorl import se2
+from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
+from dgorl.estimator.expansion.guesses.candidate_graphs import search_from_scratch
+from dgorl.estimator.expansion.guesses.shapes import shapes_of
+from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct
+from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
+from dgorl.estimator.expansion.own_calibration import OwnCalibration, without_offsets
+from dgorl.estimator.expansion.tuning import SEARCH
+from dgorl.estimator.optimization.calibration.priors import find_coarseness
+from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
+from dgorl.estimator.sensors.left_out import LeftOut
+from dgorl.estimator.sensors.models import Calibration
+from dgorl.estimator.sensors.priors import supplied_sigma
+from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.sensors.wide_offsets import WideOffsets, count_shared_radios
+from dgorl.estimator.store.view import MeasurementView
+from dgorl.se2 import Array
+from dgorl.sensing.radio import MINIMUM_DISTANCE
+
+
+class Weighing(NamedTuple):
+    """The ``offsets`` that the wide prior finds, and their gain in evidence over the present ones."""
+
+    offsets: WideOffsets
+    gain_nats: float
+    wins: bool
+    """Whether they differ from these by more than the narrow prior allows, and gain enough."""
+    is_clear: bool
+    """Whether they also remove much of the misfit, which they do not if another sensor is at fault."""
+    variances: Mapping[str, float | None]
+    """What each radio's distances need in m² to cover both priors, or None if these give the same distances."""
+
+
+def may_be_wide(view: MeasurementView) -> bool:
+    """Return whether there are ranges whose offsets are estimated, with a prior that the user has not stated."""
+    is_stated = supplied_sigma(OFFSET.name, view.given) is not None
+    return view.given.calibration is True and not is_stated and len(view.tables["range"]) > 0
+
+
+def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> Weighing | None:
+    """Weigh both priors by the data of a solution, whose ``bodies`` may be placed otherwise.
+
+    Returns None if it has no ranges. Raises Undetermined if a pose is undetermined.
+    """
+    sensors = step.view.sensors
+    unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
+    step = replace(step, view=step.view.with_sensors(unjudged))
+    graph = hypothesis_graph_of(step.view, with_links(step, solution), bodies, step.now, calibrates=True)
+    own = graph.calibration
+    if own is None or not own.is_offset.any():
+        return None
+    start = graph.start(solution)
+    coarse = coarsen(graph, start)
+    narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
+    shortest = _find_shortest_range(coarse)
+    prior = _widen(own, shortest)
+    widened = replace(coarse, graph=coarse.graph.with_prior(prior), convex=coarse.convex.with_prior(prior))
+    wide = widened.improve(narrow)
+    if len(bodies) > 1:
+        guess = max(shortest - SEARCH.usual_shortest_distance_m, shortest / 2)
+        guesses = [np.where(own.is_offset, guess, narrow.values[0])]
+        if np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m:
+            guesses.append(wide.values[0])
+        for values in guesses:
+            wide = distinct(concatenate_optima(wide, _search(step, graph, widened, start, values)), 1)
+    # The wide prior may only have led to a better arrangement, which the narrow one allows too.
+    again = coarse.improve(replace(wide, values=np.where(own.is_offset, 0.0, wide.values)))
+    if again.cost[0] < wide.cost[0]:
+        wide = concatenate_optima(wide, widened.improve(again))
+    narrow = _refine(graph, coarse, concatenate_optima(narrow, again))
+    wide = _refine(graph.with_prior(prior), coarse, wide)
+    gain = float(narrow.cost[0] - wide.cost[0])
+    pairs = [each.robots for each in own.parameters if each.name == OFFSET.name]
+    present = sensors.wide_offsets.of_pairs(pairs)
+    found = sensors.wide_offsets.fitted_to(dict(zip(pairs, present + wide.values[0, own.is_offset], strict=True)))
+    change = float(np.abs(found.of_pairs(pairs) - present).max())
+    errors = _compare_distances([key.robot for key in graph.keys], pairs, narrow.at_pivots(), wide.at_pivots())
+    priors = STATISTICS.sensors
+    is_large = change >= priors.least_wide_offset_m
+    is_multipath = find_coarseness(step.view, step.now) >= priors.coarseness_of_multipath
+    wins = is_large and gain >= priors.wide_offset_cost and not is_multipath
+    variances = {name: _cover(error, gain) for name, error in errors.items()}
+    is_clear = wins and gain >= SEARCH.explained_share * narrow.cost[0]
+    return Weighing(found.unless_narrow(), gain, wins, bool(is_clear), variances)
+
+
+def _cover(error: float, gain: float) -> float | None:
+    """Return the variance in m² that covers a mean square error under the wide prior, which has this gain in nats."""
+    priors = STATISTICS.sensors
+    probability = (1.0 + tanh((gain - priors.wide_offset_cost) / 2)) / 2
+    least, largest = priors.offset_doubts_m
+    if error < largest**2:
+        return None
+    if gain < priors.least_offset_gain:
+        return 0.0
+    return max(min(priors.wide_offset_share * error, largest**2), least**2, probability * error)
+
+
+def _find_shortest_range(coarse: CoarseGraph) -> float:
+    """Return a range in meters that few fall below. No offset that all radios share can exceed it."""
+    (ranges,) = (s.value for s in coarse.graph.window.problem.scalars if s.kind == "range")
+    return float(np.quantile(ranges, 0.1))
+
+
+def _widen(own: OwnCalibration, shortest: float) -> Calibration:
+    """Return the prior with wide offsets, of the team and of each radio. It keeps only what all links share."""
+    pairs = [each.robots if each.name == OFFSET.name else () for each in own.parameters]
+    of_radio = STATISTICS.sensors.wide_range_offset_m
+    shared = hypot(2 * of_radio, shortest) * own.is_offset
+    added = np.outer(shared, shared) + of_radio**2 * count_shared_radios(pairs)
+    mean = own.expected.values.copy()
+    mean[own.is_offset] = mean[own.is_offset].min()
+    return Calibration(own.parameters, mean, own.expected.covariance + added)
+
+
+def _search(step: Step, graph: HypothesisGraph, coarse: CoarseGraph, poses: Array, values: Array) -> Optima:
+    """Return the optima of a coarse graph that are found from scratch, with the calibration ``values`` (p,)."""
+    shifted = replace(graph, window=graph.window_at(values))
+    shapes = shapes_of(shifted, poses, graph.drift(), step.seed)
+    starts = shapes.starts(search_from_scratch(shapes, step.view.configuration.candidates)[: SEARCH.refined_guesses])
+    return coarse.improve(distinct(coarse.optimize(starts, values), SEARCH.full_guesses, np.inf))
+
+
+def _refine(graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima) -> Optima:
+    """Return the optimum of the full graph that the best of some coarse ones leads to."""
+    return graph.optimize(*coarse.whole(distinct(optima, 1)), SEARCH.coarse_tolerance)
+
+
+def _compare_distances(
+    names: Sequence[str], pairs: Sequence[tuple[str, ...]], narrow: Optima, wide: Optima
+) -> dict[str, float]:
+    """Return for each radio the mean square error in m² that the ``wide`` optimum adds to the lengths of its links."""
+    newest = {name: k for k, name in enumerate(names)}
+    ends = np.array([[newest[name] for name in pair] for pair in pairs])
+    lengths, variances = _measure_links(narrow, ends)
+    other_lengths, other_variances = _measure_links(wide, ends)
+    errors = (other_lengths - lengths) ** 2 + np.maximum(other_variances - variances, 0.0)
+    return {name: float(errors[(ends == k).any(axis=1)].mean()) for name, k in newest.items() if k in ends}
+
+
+def _measure_links(optimum: Optima, ends: NDArray[np.int64]) -> tuple[Array, Array]:
+    """Return the lengths (m,) of the links between some ``ends`` (m, 2), and their variances."""
+    poses = optimum.relative[0]
+    jacobian = np.zeros((len(ends), len(poses), 3))
+    lengths = np.linalg.norm(poses[ends[:, 0], :2] - poses[ends[:, 1], :2], axis=1)
+    for near, far in (ends.T, ends.T[::-1]):
+        seen = se2.between(poses[near], poses[far])[:, :2]
+        jacobian[np.arange(len(ends)), near, :2] = -seen / np.maximum(lengths, MINIMUM_DISTANCE)[:, None]
+    rows = jacobian.reshape(len(ends), -1)
+    return lengths, np.einsum("mi,ij,mj->m", rows, optimum.covariance[0], rows)

@@ -1,0 +1,89 @@
+"""Radios with offsets of meters, or with absurd ranges, are located rightly under the default settings."""
+
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+
+import dgorl
+from dgorl import Range, Scenario, Status, se2
+from dgorl.replay import known_starts
+
+SECONDS = 90
+
+
+class Outcome(NamedTuple):
+    wrong: int
+    located: float
+    error: float
+    offsets: dict[str, float]
+
+
+def team(robots, seed):
+    uwb = {"sensors": ("range",), "multipath": True, "range_sigma": 0.05, "odometry_type": "differential"}
+    return dgorl.simulate(Scenario(robots=robots, seed=seed, area=15, steps=2 * SECONDS, **uwb))
+
+
+def with_ranges(log, value_of):
+    changed = (replace(m, range=value_of(m)) if isinstance(m, Range) else m for m in log.measurements)
+    return replace(log, measurements=tuple(changed))
+
+
+def with_offsets(log, offsets):
+    return with_ranges(log, lambda m: m.range + offsets.get(m.robot, 0.0) + offsets.get(m.peer, 0.0))
+
+
+def replay(log, starts=()):
+    ego, *peers = log.robots
+    localizer = dgorl.Localizer(ego, log.settings({}))
+    for measurement in (*starts, *log.measurements):
+        localizer.add(measurement)
+    wrong = 0
+    errors = []
+    for step in range(1, 2 * SECONDS):
+        estimate = localizer.update(step / 2)
+        for name in peers:
+            peer = estimate.get(name)
+            if peer is not None and peer.status in (Status.TRACKED, Status.POSITION):
+                error = peer.pose[:2] - se2.between(log.truth[ego][step, 1:], log.truth[name][step, 1:])[:2]
+                errors.append(np.linalg.norm(error))
+                wrong += errors[-1] > 2 and error @ np.linalg.solve(peer.covariance[:2, :2], error) > 25
+    located = len(errors) / (2 * SECONDS * len(peers))
+    return Outcome(wrong, located, np.median(errors), dict(localizer.team.checkpoint.wide_offsets.radios))
+
+
+@pytest.mark.parametrize(
+    "offsets",
+    [dict.fromkeys(("r1", "r2", "r3", "r4"), 77.0), dict.fromkeys(("r1", "r2", "r3", "r4"), 1.0), {"r3": 3.0}],
+    ids=["antenna delays never set", "one wrong delay in all", "one replaced radio"],
+)
+def test_wide_offsets_are_found(offsets):
+    found = replay(with_offsets(team(4, 1), offsets))
+    assert found.wrong == 0
+    assert found.located > 0.5
+    assert found.error < 0.5
+    assert found.offsets == pytest.approx(dict.fromkeys(found.offsets, 0.0) | offsets, abs=0.4)
+
+
+@pytest.mark.parametrize("robots", [2, 3, 5])
+def test_sound_radios_keep_the_narrow_prior(robots):
+    found = replay(team(robots, 2))
+    assert (found.wrong, found.offsets) == (0, {})
+
+
+def test_a_wrong_initial_pose_does_not_pass_for_an_offset():
+    log = team(3, 3)
+    *right, last = known_starts(log)
+    found = replay(log, [*right, replace(last, x=last.x + 2.5)])
+    assert found.offsets == {}
+    assert found.error < 0.5
+
+
+def test_absurd_ranges_do_not_keep_a_team_from_being_located():
+    random = Random(0)
+    found = replay(with_ranges(team(5, 4), lambda m: random.uniform(0, 300) if random.random() < 0.3 else m.range))
+    assert (found.wrong, found.offsets) == (0, {})
+    assert found.located > 0.4
+    assert found.error < 0.5
