@@ -10,7 +10,6 @@ from benchmarks.tables import describe_seeds, number, table
 from benchmarks.teams import REAL_RADIOS
 from dgorl import simulate
 from dgorl.evaluation.metrics import figures
-from dgorl.sensing.height_offsets import USUAL_SIGMA_M
 
 SEEDS = 10
 TEAM = replace(
@@ -35,7 +34,7 @@ def measure(options: Options) -> str:
     rows = []
     for span_m in SPANS_M:
         logs = [simulate(options.scenario(replace(TEAM, take_off_levels=span_m), seed)) for seed in seeds]
-        for name, sigma in (("off", 0.0), ("on", USUAL_SIGMA_M)):
+        for name, sigma in (("off", 0.0), ("on", None)):
             priors = {"height_offset": sigma}
             teams = [run(log, "unknown", egos=log.robots[:1], priors=priors) for log in logs]
             update_ms = 1e3 * sum(team.tick_s[team.egos[0]].mean() for team in teams) / len(teams)

@@ -189,6 +189,7 @@ void bind_store(nb::module_& m) {
             new (self) Odometry(motion_model(motion), stays);
           },
           "motion"_a, "stays_when_off"_a = false)
+      .def("fly_from", &Odometry::fly_from, "stamp"_a)
       .def("stay_until", &Odometry::stay_until, "stamp"_a)
       .def_prop_ro("segments", [](const Odometry& self) { return self.trajectory().segments(); })
       .def_prop_ro("jumps", &Odometry::jumps)

@@ -247,6 +247,8 @@ void bind_window(nb::module_& m) {
             return without_gil([&] { return self.window(low, limit); });
           },
           "low"_a, "limit"_a);
+  m.attr("SHORTEST_HEIGHT_GAP_S") = kShortestHeightGap;
+  m.attr("HEIGHT_GAP_FACTOR") = kHeightGapFactor;
   m.def("heights_at", &heights_at, "heights"_a, "stamps"_a, "until"_a);
 }
 

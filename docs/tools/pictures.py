@@ -91,8 +91,7 @@ def drones(path: Path) -> None:
     scenario = "--robots 4 --drones 4 --take-off-levels 3 --sensors range --odometry-type visual_inertial"
     scenario += " --area 10 --period 0.25 --steps 400"
     with TemporaryDirectory() as folder, sync_playwright() as playwright:
-        Path(folder, "drones.yaml").write_text("priors: {height_offset: 1.5}")
-        for command in (f"simulate {scenario} -o log", "run log --config drones.yaml -o out"):
+        for command in (f"simulate {scenario} -o log", "run log -o out"):
             subprocess.run([sys.executable, "-m", "dgorl", *command.split()], cwd=folder, check=True)
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         page = browser.new_page(viewport={"width": 1100, "height": 850})

@@ -23,6 +23,9 @@ OUTAGE_S: float
 PARKED_SPEED: float
 TURN_RADIUS_M: float
 """A motion is a standstill if its travel, with a turn counted at this radius, is slower than that speed in m/s."""
+SHORTEST_HEIGHT_GAP_S: float
+HEIGHT_GAP_FACTOR: float
+"""A gap in the heights lasts longer than that time, and than this many times the interval before it."""
 NLOS_BIAS_SIGMA_M: float
 """The standard deviation of the NLOS bias that an obstacle adds to a range."""
 BLOCKED_SHARE: float
@@ -379,6 +382,8 @@ class Trajectory:
     """
 
     def __init__(self, motion: ArrayLike, stays_when_off: bool = False) -> None: ...
+    def fly_from(self, stamp: float) -> bool:
+        """Let the robot fly from ``stamp`` seconds on, so that it may be fast. Return whether segments are rebuilt."""
     def stay_until(self, stamp: float) -> bool:
         """Let a robot that has fallen silent at rest stand until ``stamp`` seconds, and return whether it does."""
     @property

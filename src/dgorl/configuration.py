@@ -254,10 +254,10 @@ class Priors:
     """Scale of the path-loss and RSSI offset priors, in dB. At 6, the RSSI at 1 m has a standard deviation of 11 dB."""
     bearing_offset: float = 0.1
     """Standard deviation of the offset of bearings, in radians."""
-    height_offset: float = 0.0
+    height_offset: float | None = None
     """Standard deviation of each robot's height offset, in meters. With 0, the reported heights are believed.
 
-    Set it to about half the span of the levels if robots count their heights from different levels.
+    Unless supplied, it is 1.5 for a robot that reports heights, and 0 for the others.
     """
 
 
@@ -396,8 +396,11 @@ class Configuration:
 
     For `dgorl ros2 --localizer`, the default is true.
     """
-    heights_from_odometry: bool = False
-    """Whether the z of a robot's odometry is its height, unless it has others. It applies to files and ROS topics."""
+    heights_from_odometry: bool | None = None
+    """Whether the z of a robot's odometry is its height, unless it has others. It applies to files and ROS topics.
+
+    Unless supplied, it is if it shows a flight.
+    """
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
     """Dotted names of the settings that a file, a flag or the caller chose. The other settings are only defaults."""
@@ -494,7 +497,7 @@ class Configuration:
 
 
 def _check_priors(priors: Priors) -> None:
-    if not 0 <= priors.height_offset <= MAX_HEIGHT_SIGMA_M:
+    if not 0 <= (priors.height_offset or 0.0) <= MAX_HEIGHT_SIGMA_M:
         raise ConfigurationError(f"`priors.height_offset` is {priors.height_offset:g}; {_HEIGHT_SIGMA_RULE}")
     for name, sigma in vars(priors).items():
         if name != "height_offset" and not 0 < sigma <= MAX_PRIOR:
@@ -677,7 +680,7 @@ def load_members(path: Path | None) -> dict[str, Any]:
     """Return the sections of a YAML file that a log's reader needs, without removals. Raises ConfigurationError."""
     settings = {} if path is None else without_removals(load(path))
     needed = "beacons", "odometry", "antennas", "priors", "devices", *INPUT_SETTINGS, *FIX_SETTINGS
-    sections = {key: settings[key] for key in needed if settings.get(key)}
+    sections = {key: settings[key] for key in needed if settings.get(key) or settings.get(key) is False}
     merge(Configuration(), sections, str(path))
     return sections
 

@@ -272,8 +272,8 @@ class Bearing:
 class Height:
     """The height ``z`` of ``robot`` above the ground plane in meters, at the time ``stamp`` in seconds.
 
-    ``sigma`` defaults to 0.1 m. A robot that never reports a height is on the ground. All robots need the same zero
-    point, because a wrong one gives wrong positions with small covariances.
+    ``sigma`` defaults to 0.1 m. A robot that never reports a height is on the ground. Each robot may count from its own
+    level, which the ranges then show.
     """
 
     robot: str

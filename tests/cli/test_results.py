@@ -209,7 +209,7 @@ def test_heights_are_empty_for_a_peer_that_reports_none(workdir: Path) -> None:
         assert header.endswith(f",var_tangent_tt,z,z_sigma,vx,vy,omega,reason_code,jumps,measurement_age,{polar}")
         last = dict(zip(header.split(","), rows[-1].split(","), strict=True))
         z, sigma = last["z"], last["z_sigma"]
-        assert (0.5 < float(z) < 4.5 and float(sigma) == 0.1) if is_drone else (z, sigma) == ("", "")
+        assert (0.5 < float(z) < 4.5 and float(sigma) > 0.1) if is_drone else (z, sigma) == ("", "")
 
 
 def test_one_bag_per_robot_is_run_as_one_log(workdir: Path) -> None:

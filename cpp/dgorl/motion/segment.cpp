@@ -5,6 +5,7 @@
 #include <cmath>
 #include <iterator>
 #include <limits>
+#include <utility>
 
 #include "dgorl/motion/unknown_motion.hpp"
 
@@ -364,8 +365,19 @@ void Trajectory::stay_until(double stamp) {
   if (stays_when_off_ && !segments_.empty() && !jumped_ && !freeze_) segments_.back()->stay_until(stamp);
 }
 
+MotionModel Trajectory::model_for(const OdometryRow& row, double speed_before) const {
+  constexpr double kFastestDrone = 50.0;  // Odometry that is faster [m/s] has a wrong unit.
+  MotionModel out = model_;
+  if (row.end >= flies_since)
+    out.maximum_speed =
+        std::max(out.maximum_speed, std::min(speed_before, kFastestDrone / kDiscontinuityFactor));
+  return out;
+}
+
 void Trajectory::add(const OdometryRow& row) {
   Step step = to_step(row, model_);
+  const double speed = step.delta.head<2>().norm() / (step.end - step.start);
+  const MotionModel limits = model_for(row, std::exchange(speed_, speed));
   stay_until(step.start);
   const bool returns_moving = ends_off() && !is_parked(step.delta, step.end - step.start);
   const Segment* segment = segments_.empty() ? nullptr : segments_.back().get();
@@ -381,13 +393,13 @@ void Trajectory::add(const OdometryRow& row) {
   if (continues && begun && !freeze_ && repeats_pose(row) && Freeze::is_abrupt(row, segment->twist_at(floor)))
     freeze_.emplace(floor, segment->twist_at(floor));
   if (continues && freeze_) {
-    if (freeze_->hold(row, step, model_)) return;
-    for (const Step& held : freeze_->resolve(row, step, model_)) append(held, step.start);
+    if (freeze_->hold(row, step, limits)) return;
+    for (const Step& held : freeze_->resolve(row, step, limits)) append(held, step.start);
   }
   freeze_.reset();
-  if (is_heading_jump(row, model_)) {
+  if (is_heading_jump(row, limits)) {
     step = heading_jump(step, continues ? segment->twist_at(floor) : Vector3::Zero(), model_);
-  } else if (is_discontinuity(row, model_)) {
+  } else if (is_discontinuity(row, limits)) {
     if (continues)
       segments_.back()->end_with(uncertain_jump(step.delta, step.start, step.end, step.origin, model_));
     jumped_ = true;
@@ -416,6 +428,7 @@ void Trajectory::restart() {
   segments_.clear();
   jumped_ = false;
   freeze_.reset();
+  speed_ = kInfinity;
   if (root_) segments_.push_back(root_->restarted());
 }
 

@@ -180,6 +180,10 @@ class Trajectory {
   // If the robot stays when it is off, see Segment::stay_until. A row at rest then continues the segment.
   void stay_until(double stamp);
   bool ends_off() const { return !segments_.empty() && segments_.back()->ends_off(); }
+  // From this time [s] on, the robot flies. It may then exceed its speed limit, if it gets there gradually.
+  double flies_since = std::numeric_limits<double>::infinity();
+  // Returns the model for a row that follows one with a speed [m/s], which is infinite if it is unknown.
+  MotionModel model_for(const OdometryRow& row, double speed_before) const;
   // Clears all steps so that they can be rebuilt. A segment that forget() has truncated keeps its identity.
   void restart();
   void forget(std::int64_t before);
@@ -195,6 +199,7 @@ class Trajectory {
   std::shared_ptr<Segment> root_;  // empty copy of a truncated first segment, from which restart() begins
   bool jumped_ = false;            // whether the last row was dropped as a discontinuity
   std::optional<Freeze> freeze_;
+  double speed_ = std::numeric_limits<double>::infinity();  // of the last row [m/s]
 };
 
 }  // namespace dgorl

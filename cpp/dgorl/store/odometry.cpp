@@ -77,9 +77,7 @@ std::vector<StoredRow> Odometry::take_all() {
 double Odometry::add(std::vector<StoredRow> rows) {
   if (rows.empty()) return INFINITY;
   sort_once_each(rows);
-  jumps_ += std::count_if(rows.begin(), rows.end(), [&](const StoredRow& row) {
-    return is_discontinuity(parsed(row), trajectory_.model());
-  });
+  jumps_ += std::count_if(rows.begin(), rows.end(), [&](const StoredRow& row) { return is_jump(row); });
   const bool is_in_order = rows_.empty() || before((*this)[size() - 1], rows.front());
   if (is_in_order && !trajectory_.ends_off()) {  // An assumed standstill may reach into the new rows.
     const std::size_t known = trajectory_.segments().size();
@@ -98,9 +96,24 @@ bool Odometry::stay_until(double stamp) {
   return trajectory_.ends_off() && trajectory_.segments().back()->end() >= stamp;
 }
 
+bool Odometry::is_jump(const StoredRow& row) const {
+  const OdometryRow own = parsed(row);
+  return is_discontinuity(own, trajectory_.model_for(own, INFINITY));
+}
+
+bool Odometry::fly_from(double stamp) {
+  const double earlier = std::min(stamp, trajectory_.flies_since);
+  const bool is_affected = stamp != trajectory_.flies_since && !rows_.empty() && rows_.back()[1] >= earlier;
+  std::vector<StoredRow> all = is_affected ? take_all() : std::vector<StoredRow>();
+  jumps_ -= std::count_if(all.begin(), all.end(), [&](const StoredRow& row) { return is_jump(row); });
+  trajectory_.flies_since = stamp;
+  add(std::move(all));
+  return is_affected;
+}
+
 void Odometry::replace(double since, std::vector<StoredRow> rows) {
   for (std::size_t k = 0; k < size(); ++k)
-    if (rows_[k][1] > since && is_discontinuity(parsed((*this)[k]), trajectory_.model())) --jumps_;
+    if (rows_[k][1] > since && is_jump((*this)[k])) --jumps_;
   rewind(since);
   add(std::move(rows));
 }

@@ -33,6 +33,8 @@ class Odometry {
   // Lets a robot that is switched off stand until the first keyframe from a timestamp on, and returns whether
   // it does.
   bool stay_until(double stamp);
+  // Lets the robot fly from a timestamp on, and returns whether its segments have been rebuilt for that.
+  bool fly_from(double stamp);
   // Replaces the rows that end after a timestamp.
   void replace(double since, std::vector<Row> rows);
   // forget() discards the rows that end before a keyframe, and rewind() those that end after a timestamp.
@@ -40,6 +42,7 @@ class Odometry {
   void rewind(double since);
 
  private:
+  bool is_jump(const Row& row) const;
   std::vector<Row> take_all();
   void append(const std::vector<Row>& rows);
 

@@ -45,23 +45,17 @@ Eigen::VectorXd mirrored_offsets(const Mixture& mixture, const Hypothesis& h) {
   return out;
 }
 
-// Returns whether a member is the first segment of its robot, and has an offset.
-bool owns_offset(const Mixture& mixture, int member) {
-  const int state = offset_state(mixture, member);
-  for (int k = 0; k < member; ++k)
-    if (offset_state(mixture, k) == state) return false;
-  return state != kNoState;
-}
-
 // Returns the log odds that the priors of the offsets give the mirror image of a hypothesis.
 double prior_of_mirror(const Mixture& mixture, const Hypothesis& h) {
   const Eigen::VectorXd own = offsets_in(mixture, h);
   const Eigen::VectorXd mirrored = mirrored_offsets(mixture, h);
   double log_odds = 0.0;
   for (int k = 0; k < mixture.size(); ++k) {
-    if (!owns_offset(mixture, k)) continue;
-    const ParameterModel& parameter = mixture.model->parameters[mixture.members[k].height_offset];
-    log_odds += 0.5 * (square(own[k]) - square(mirrored[k])) / h.prior_of(parameter).variance;
+    if (!owns_height_offset(mixture, k)) continue;
+    const int parameter = mixture.members[k].height_offset;
+    const double variance =
+        h.widening_of(parameter) * h.prior_of(mixture.model->parameters[parameter]).variance;
+    log_odds += 0.5 * (square(own[k]) - square(mirrored[k])) / variance;
   }
   return log_odds;
 }
@@ -71,7 +65,7 @@ void reflect(const Mixture& mixture, Hypothesis& h) {
   const Eigen::VectorXd mirrored = mirrored_offsets(mixture, h);
   h.weight += prior_of_mirror(mixture, h);
   for (int k = 0; k < mixture.size(); ++k) {
-    if (!owns_offset(mixture, k)) continue;
+    if (!owns_height_offset(mixture, k)) continue;
     h.gaussian.fade(offset_state(mixture, k), -1.0, 0.0);
     h.gaussian[offset_state(mixture, k)] = mirrored[k];
   }
@@ -186,6 +180,13 @@ double share_of_mirror(const Mixture& mixture, const Hypothesis& h) {
 void activate_height_offsets(Mixture& mixture) {
   for (const TrackedMember& member : mixture.members) mixture.activate(member.height_offset);
   mixture.list_height_states();
+}
+
+bool owns_height_offset(const Mixture& mixture, int member) {
+  const int state = offset_state(mixture, member);
+  for (int k = 0; k < member; ++k)
+    if (offset_state(mixture, k) == state) return false;
+  return state != kNoState;
 }
 
 std::optional<Mixture> with_mirror_images(const Mixture& mixture) {

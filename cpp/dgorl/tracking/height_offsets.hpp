@@ -16,6 +16,9 @@ namespace dgorl {
 // Gives the offsets of all members their states.
 void activate_height_offsets(Mixture& mixture);
 
+// Returns whether a member is the first segment of its robot, and has an offset.
+bool owns_height_offset(const Mixture& mixture, int member);
+
 // Returns a folded mixture with each mirror image as a hypothesis of its own, or nothing for any other. A new
 // member's known level is not mirrored with the team, so it must meet both images.
 std::optional<Mixture> with_mirror_images(const Mixture& mixture);

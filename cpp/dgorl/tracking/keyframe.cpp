@@ -6,6 +6,7 @@
 #include "dgorl/tracking/first_turn.hpp"
 #include "dgorl/tracking/fixes.hpp"
 #include "dgorl/tracking/free_space.hpp"
+#include "dgorl/tracking/height_drift.hpp"
 #include "dgorl/tracking/height_offsets.hpp"
 #include "dgorl/tracking/obstacles.hpp"
 #include "dgorl/tracking/pivots.hpp"
@@ -45,6 +46,7 @@ struct LinkEvidence {
   // odometry would only stand in for the errors of its links.
   std::vector<char> is_ranged;
   bool has_shadowing = false;
+  bool has_heights = false;  // whether a member has ranges, heights and a height offset
 };
 
 LinkEvidence find_evidence(const Mixture& mixture, const Component& component, double now) {
@@ -64,6 +66,9 @@ LinkEvidence find_evidence(const Mixture& mixture, const Component& component, d
       out.is_measured[k] = 1;
       out.is_ranged[k] |= !source.is_coarse;
     }
+  for (int k = 0; k < mixture.size(); ++k)
+    out.has_heights |=
+        out.is_ranged[k] && has_reported(component.members[k].heights, now) && owns_height_offset(mixture, k);
   return out;
 }
 
@@ -119,6 +124,7 @@ void begin_span(Mixture& mixture, const Mixture& leader, const Component& compon
   const LinkEvidence evidence = find_evidence(mixture, component, time_of(keyframe));
   const std::int64_t phase = (keyframe % kTrialPeriod + kTrialPeriod) % kTrialPeriod;
   follow_heights(mixture, component, time_of(keyframe));
+  age_height_offsets(mixture, component, span.from, span.to);
   mixture.to_shape_frame(leader);
   mixture.begin_step(find_scale_state(mixture, component));
   std::vector<double> speeds(mixture.size());  // zero unless measurements show how a member drives
@@ -150,6 +156,8 @@ void begin_span(Mixture& mixture, const Mixture& leader, const Component& compon
   if (questions_noise && phase == 1 && evidence.has_shadowing && mixture.model->learns)
     try_other_shadowing(mixture);
   if (is_turning) try_other_team_models(mixture);
+  if (questions_noise && phase == 4 && evidence.has_heights && mixture.model->learns)
+    try_other_height_drift(mixture);
   for (std::size_t k = 0; k < component.sources.size(); ++k) {
     if (component.sources[k].type != FactorType::kRange) continue;
     widen_offsets(mixture, k);

@@ -164,8 +164,9 @@ struct Choices {
   std::bitset<kMaxOddRobots> creeping = {};  // those whose odometry reports a tiny speed at rest
   // The standard deviations in position and in heading are 2^level times those of the odometry models.
   std::array<int, 2> levels = {};
-  bool has_long_shadows = false;  // selects the correlation distance of shadowing
-  bool is_cluttered = false;      // see obstacles.hpp
+  bool has_long_shadows = false;       // selects the correlation distance of shadowing
+  bool is_cluttered = false;           // see obstacles.hpp
+  bool has_fast_height_drift = false;  // see height_drift.hpp
 
   bool is_odd(int robot) const { return robot != kNoRobot && robot < kMaxOddRobots && odd[robot]; }
   int model_of(int robot) const { return is_odd(robot) ? kWideModel : team_model; }
@@ -186,7 +187,8 @@ struct Choices {
   bool operator==(const Choices& other) const {
     return team_model == other.team_model && odd == other.odd && has_wheels_of(other) &&
            creeping == other.creeping && levels == other.levels &&
-           has_long_shadows == other.has_long_shadows && is_cluttered == other.is_cluttered;
+           has_long_shadows == other.has_long_shadows && is_cluttered == other.is_cluttered &&
+           has_fast_height_drift == other.has_fast_height_drift;
   }
 };
 

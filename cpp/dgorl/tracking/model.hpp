@@ -34,7 +34,7 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(map_error_travel_m) X(gnss_error_time_s) X(gnss_shared_share) X(wrong_fix_sigmas) X(wrong_fix_m) \
   X(wrong_fix_rad) X(fix_pause_s) X(fix_yaw_rad) X(fix_delay_s) X(gnss_freedom) X(usual_error_sigmas) \
   X(large_error_sigmas) X(large_error_time_s) X(disagreement_time_s) X(longest_error_s) \
-  X(recovered_error_scale) X(height_walk) \
+  X(recovered_error_scale) X(height_walk) X(fast_height_walk) \
   X(tag_velocity_time_s) X(tag_rebirth_cost) X(tag_turn_cost) X(tag_turn_time_s) X(tag_single_antenna_share) \
   X(tag_antenna_time_s) X(tag_body_bias_m) X(tag_body_sigma_m) X(tag_bearing_walk_rad)
 // clang-format on

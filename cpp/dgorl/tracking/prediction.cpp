@@ -188,7 +188,6 @@ void add_drift(const Mixture& mixture, Hypothesis& h, int member, const Odometry
     drift(mixture.members[member].odometry[k], k >= Calibration::kGyroScale ? 1.0
                                                : k == Calibration::kForward ? of_scales.x()
                                                                             : of_scales.z());
-  drift(mixture.members[member].height_offset, step.delta.isZero(1e-9) ? 0.0 : 1.0);
   for (const int offset : mixture.members[member].offsets) {
     if (mixture.state_of(offset) == kNoState || !mixture.model->learns) continue;
     drift(offset, 1.0);

@@ -54,6 +54,7 @@ void begin_span(Replicas& replicas, const Mixture& track, const Component& compo
     for (Hypothesis& h : replica.mixture.hypotheses) {  // Its budget has no room to try these.
       h.choices.levels = track.best().choices.levels;
       h.choices.has_long_shadows = track.best().choices.has_long_shadows;
+      h.choices.has_fast_height_drift = track.best().choices.has_fast_height_drift;
     }
     begin_span(replica.mixture, track, component, span);
     share_arbitrary_headings(replica.mixture, track.best());

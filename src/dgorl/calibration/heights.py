@@ -4,25 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from math import inf, sqrt
-from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.calibration.fit import Fit
 from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval, jackknife
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration
 from dgorl.estimate import TeamCalibration
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.store.heights import Heights, heights_of
-from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.logs.log import Log
 from dgorl.measurements import Height
-from dgorl.replay import localize
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import USUAL_SIGMA_M, configured_offset, offset_sigma
-
-WITH_OFFSETS = {"priors": {"height_offset": USUAL_SIGMA_M}}
-"""The settings under which the offsets are estimated, unless the user has chosen a σ."""
+from dgorl.sensing.height_offsets import configured_offset, offset_sigma, stated_sigma
 
 _LEAST_STEP_M = 0.4
 """Levels that differ by less are not worth their offsets. Drift and range offsets cause as much where all are level."""
@@ -33,15 +27,6 @@ _FASTEST_CLIMB_M_S = 2.0
 """A drone reaches no higher vertical speed from one height to the next."""
 _RARE_JUMP_S = 30.0
 """Jumps of a height that come less often are outliers."""
-_LONGEST_REPLAY_S = 120.0
-
-
-class Step(NamedTuple):
-    """The levels from which two robots count their heights differ by ``meters``."""
-
-    first: str
-    second: str
-    meters: float
 
 
 def has_spatial_truth(log: Log) -> bool:
@@ -89,7 +74,8 @@ def _fit_median(values: Array, stamps: Array) -> Value:
 
 def is_estimating_offsets(log: Log, configuration: Configuration) -> bool:
     """Return whether the settings let the estimator find the height offset of any robot."""
-    return any(offset_sigma(configuration, robot) for robot in log.robots)
+    with_heights = {m.robot for m in log.measurements if isinstance(m, Height)}
+    return any(offset_sigma(configuration, robot, has_heights=robot in with_heights) for robot in log.robots)
 
 
 def find_jumping(log: Log) -> list[str]:
@@ -112,35 +98,6 @@ def _beside(steps: Array) -> Array:
     return np.asarray(np.maximum(padded[:-2], padded[2:]))
 
 
-def find_step(log: Log, configuration: Configuration) -> Step | None:
-    """Return the largest difference between two robots' levels that a replay with height offsets finds, or None.
-
-    No offset can follow a rangefinder over tables, so a log whose heights jump has none.
-    """
-    if log.live is not None or len(log.robots) < 2 or configuration.calibration is not True or find_jumping(log):
-        return None
-    settings = merge(configuration, {**WITH_OFFSETS, "period": CHECKPOINT_INTERVAL}, "the height offsets")
-    history: list[TeamCalibration] = []
-    for tick in localize(log, settings, egos=log.robots[:1]):
-        if (calibration := tick.estimates[log.robots[0]].calibration) is not None and _rows_of_offsets(calibration):
-            history.append(calibration)
-        if history and tick.stamp - history[0].stamp > _LONGEST_REPLAY_S:
-            break
-    return max(_find_lasting_steps(history[len(history) // 2 :]), key=lambda step: step.meters, default=None)
-
-
-def _find_lasting_steps(history: list[TeamCalibration]) -> Iterator[Step]:
-    sizes: dict[tuple[str, str], list[float]] = {}
-    for calibration in history:
-        offsets = {robot: calibration.parameters[k].value for robot, k in _rows_of_offsets(calibration).items()}
-        for pair in ((a, b) for a in offsets for b in offsets if a < b):
-            sizes.setdefault(pair, []).append(abs(offsets[pair[0]] - offsets[pair[1]]))
-    for pair, own in sizes.items():
-        meters = float(np.median(own))
-        if len(own) > 2 and meters > max(_LEAST_STEP_M, _SIGNIFICANT_SIGMAS * float(np.std(own))):
-            yield Step(*pair, meters)
-
-
 def _rows_of_offsets(calibration: TeamCalibration) -> dict[str, int]:
     return {each.robots[0]: k for k, each in enumerate(calibration.parameters) if each.name == HEIGHT_OFFSET}
 
@@ -156,12 +113,15 @@ def find_learned_offsets(log: Log, calibration: TeamCalibration, configuration: 
     values = np.array([each.value for each in calibration.parameters])
     has_level = any(name not in rows for name in (*log.robots, *configuration.beacons))
     lowest = min(rows.values(), key=lambda row: values[row])
+    spread = np.ptp([*values[list(rows.values())], *([0.0] if has_level else [])])
+    if spread < _LEAST_STEP_M and not any(stated_sigma(configuration, robot) for robot in rows):
+        return {}
     found = {}
     for robot, row in rows.items():
         weights = np.zeros(len(values))
         weights[row] += 1.0
         weights[lowest] -= 0.0 if has_level else 1.0
         sigma = sqrt(max(float(weights @ calibration.covariance @ weights), 0.0))
-        if sigma < offset_sigma(configuration, robot) / 2:
+        if sigma < offset_sigma(configuration, robot, has_heights=True) / 2:
             found[robot] = interval(configured_offset(configuration, robot) + float(weights @ values), Z_95 * sigma)
     return found if len(found) > (not has_level) else {}

@@ -11,7 +11,6 @@ from typing import Any, Literal
 from dgorl.calibration.clear_ranges import replay_clear_links
 from dgorl.calibration.devices import fit_devices, fit_setting
 from dgorl.calibration.fit import Fit
-from dgorl.calibration.heights import WITH_OFFSETS, find_step, is_estimating_offsets
 from dgorl.calibration.recording import FITTED_KINDS
 from dgorl.calibration.statistics import FEWEST, Z_95, Value, interval
 from dgorl.configuration import Configuration, merge
@@ -56,9 +55,6 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     Raises LogError if the log does not determine any setting.
     """
     configuration = log.settings({"period": CHECKPOINT_INTERVAL, "neighbourhood": "all"})
-    has_heights = any(isinstance(m, Height) for m in log.measurements)
-    if has_heights and not is_estimating_offsets(log, configuration) and find_step(log, configuration):
-        configuration = merge(configuration, WITH_OFFSETS, "calibration")
     calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
     if calibration is not None:
         calibration = with_clear_biases(calibration, replay_clear_links(log, configuration))

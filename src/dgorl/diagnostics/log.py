@@ -18,7 +18,6 @@ from dgorl.diagnostics.gaps import Gap, describe_gaps, is_at_rest
 from dgorl.diagnostics.heights import check_heights
 from dgorl.diagnostics.incidents import check_incidents
 from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.levels import check_levels, fit_with_levels
 from dgorl.diagnostics.lifts import check_lifts
 from dgorl.diagnostics.maps import check_maps
 from dgorl.diagnostics.plausibility import check_plausibility, check_uncertainties, has_wrapped_turns, odometry_by_robot
@@ -49,7 +48,7 @@ def check_log(log: Log) -> tuple[Finding, ...]:
     """Check a log. Its initial poses and beacons are tested only if its data show no problem."""
     configuration = merge(Configuration(), log.configuration, str(log.path))
     names = tuple(check_setting_names(log, configuration))
-    fit = partial(_fit, log, configuration)
+    fit = partial(try_repairs, log, configuration)
     log, configuration = apply_corrections(log, configuration)
     find_links = cache(partial(replay_clear_links, log, configuration))
     findings = (*dict.fromkeys(_check_data(log, configuration, fit, find_links)), *names)
@@ -69,16 +68,9 @@ def check_log_quickly(log: Log, configuration: Configuration, links: ClearLinks 
     if unusable := tuple(finding for finding in checked if finding.level is Level.PROBLEM):
         return FitReport(unusable)
     bearings, truth, inverted = _check_against_odometry(corrected, odometry, remaining)
-    levels = check_levels(log, configuration)
-    mistakes = find_quick_mistakes(log, configuration, inverted, links) if levels is None else [levels]
+    mistakes = find_quick_mistakes(log, configuration, inverted, links)
     # Wrong odometry also disagrees with sound bearings and ground truth.
     return FitReport(tuple(mistakes)) if mistakes else FitReport(tuple(bearings), tuple(truth))
-
-
-def _fit(
-    log: Log, configuration: Configuration, inverted: Mapping[Axis, list[str]], links: ClearLinks | None
-) -> FitReport:
-    return fit_with_levels(log, configuration, lambda settings: try_repairs(log, settings, inverted, links))
 
 
 def _by_author(log: Log) -> dict[str, list[Measurement]]:

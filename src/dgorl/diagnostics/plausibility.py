@@ -13,7 +13,7 @@ from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.findings import Finding, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.logs.log import Log
-from dgorl.measurements import Bearing, Displacement, Movement, Range, Rssi
+from dgorl.measurements import Bearing, Displacement, Height, Movement, Range, Rssi
 from dgorl.se2 import Array
 
 AREA = "log"
@@ -21,6 +21,7 @@ _PERCENTILE = 90.0
 """This percentile of a robot's speeds and turn rates counts as its usual value."""
 _EXCESS = 2.0
 """If a robot's usual speed or turn rate exceeds the configured limit by this factor, a unit or the limit is wrong."""
+_DRONE_SPEED_M_S = 20.0
 _JUMP_FACTOR, _SHORTEST_STEP_S = 5.0, 0.1
 """The estimator drops an odometry step that exceeds a speed limit by this factor, over at least this many seconds."""
 _RANGE_RATE_FACTOR = 6.0
@@ -64,19 +65,20 @@ def odometry_by_robot(log: Log) -> Steps:
 
 def check_plausibility(log: Log, odometry: Steps, configuration: Configuration) -> Iterator[Finding]:
     """Report the implausible measurements of a log. Only a repair can tell which unit they have instead."""
+    drones = {m.robot for m in log.measurements if isinstance(m, Height)}
     for robot, steps in odometry.items():
-        yield from _motion(robot, steps, configuration) if steps else ()
+        yield from _motion(robot, steps, configuration, flies=robot in drones) if steps else ()
     yield from check_range_size([m for m in log.measurements if isinstance(m, Range)], configuration)
     yield from _rssi([m.dbm for m in log.measurements if isinstance(m, Rssi)])
     yield from _bearings([m for m in log.measurements if isinstance(m, Bearing)], configuration)
 
 
-def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration) -> Iterator[Finding]:
-    """Report speeds and turn rates beyond the limits."""
+def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration, *, flies: bool) -> Iterator[Finding]:
+    """Report speeds and turn rates beyond the limits. The estimator lets a robot that ``flies`` be faster."""
     motion = motion_settings(configuration, robot)
     start, end, move, turn = measure_steps(rows, motion)
     moved, duration = np.abs([move, turn]).T, end - start
-    limits = motion.maximum_speed, motion.maximum_turn_rate
+    limits = max(motion.maximum_speed, _DRONE_SPEED_M_S if flies else 0.0), motion.maximum_turn_rate
     names = "maximum_speed", "maximum_turn_rate"
     impossible = np.zeros(len(rows), dtype=bool)
     for k, (what, unit) in enumerate((("drives", "m/s"), ("turns", "rad/s"))):
@@ -89,7 +91,7 @@ def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration) 
             report = problem if k == 1 or usual > _JUMP_FACTOR * limits[k] else warning  # Degrees are a common error.
             lost = int(beyond.sum())
             left_out = f"; {lost} of {len(rows)} rows are left out" if lost else ""
-            excess = f"{robot}: {what} at {usual:.3g} {unit}, but `motion.{names[k]}` is {limits[k]:g}"
+            excess = f"{robot}: {what} at {usual:.3g} {unit}, but `motion.{names[k]}` is {getattr(motion, names[k]):g}"
             yield report(AREA, excess + left_out, advice)
         else:
             impossible |= beyond

@@ -27,7 +27,7 @@ from dgorl.logs.folder_files import TableFile, find_files, name_parts
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.names import Roster, similar_name, with_robot_column
 from dgorl.logs.odometry import merge_parts, odometry_steps, read_odometry_table
-from dgorl.logs.odometry_heights import choose_heights, recommend_offsets, with_z
+from dgorl.logs.odometry_heights import choose_heights, with_z
 from dgorl.logs.own_tables import find_own_tables
 from dgorl.logs.radio_names import find_radio_names
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES, is_marked
@@ -135,7 +135,9 @@ class _FolderReader:
             return []
         rows = {robot: np.concatenate(parts) for robot, parts in self._odometry_z.items()}
         in_time_order = {robot: own[np.argsort(own[:, 0], kind="stable")] for robot, own in rows.items()}
-        heights, notes = choose_heights(in_time_order, measured, self._settings)
+        heights, notes = choose_heights(
+            in_time_order, measured, self._path, is_used=self._settings.heights_from_odometry
+        )
         for note in notes:
             self._report.note(note)
         return heights
@@ -160,8 +162,8 @@ class _FolderReader:
                 if "z" in rows and px4.is_converted(rows):
                     self._px4_tables["heights"].append(px4.heights_in(rows))
                 elif "z" in rows:
-                    z = np.column_stack([rows.numbers["t"], rows.numbers["z"]])
-                    self._odometry_z.setdefault(robot, []).append(z)
+                    positions = np.column_stack([rows.numbers[name] for name in ("t", "x", "y", "z")])
+                    self._odometry_z.setdefault(robot, []).append(np.pad(positions, ((0, 0), (0, 2))))
                     rows = replace(rows, numbers={name: each for name, each in rows.numbers.items() if name != "z"})
                 tables.setdefault(robot, []).append(rows)
         parts: dict[str, list[tuple[Table, Sequence[Movement]]]] = {}
@@ -218,7 +220,8 @@ class _FolderReader:
 
     def _read_odometry(self, file: TableFile) -> Table:
         if file.path.suffix.lower() != ulog.SUFFIX:
-            table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier))
+            reads_z = self._settings.heights_from_odometry is not False
+            table = read_odometry_table(file.path, self._report, may_be_tum=bool(file.qualifier), reads_z=reads_z)
             if px4.is_converted(table):
                 px4.check_positions(table)
             return table
@@ -330,11 +333,7 @@ class _FolderReader:
         for table in self._tables(role, [layout], ["robot"]):
             robots |= table.texts["robot"].first_rows().keys()
             yield table
-        of_px4 = [table for table in self._px4_tables[role] if len(table) and table.texts["robot"][0] not in robots]
-        if role == "heights" and of_px4:
-            for note in recommend_offsets("PX4", sorted({table.texts["robot"][0] for table in of_px4}), self._settings):
-                self._report.note(note)
-        yield from of_px4
+        yield from (each for each in self._px4_tables[role] if len(each) and each.texts["robot"][0] not in robots)
 
     def _tables(
         self, role: str, wanted: Sequence[Layout], names: Sequence[str], kind: Kind | None = None
@@ -367,7 +366,10 @@ class _FolderReader:
             header = layouts.TUM_HEADER if file.qualifier and wanted is layouts.POSES else ()
             has_axes = wanted[0] in (*layouts.POSES, layouts.HEIGHTS)
             table = (px4.read_poses if has_axes else read_table)(file.path, wanted, self._report, default_header=header)
-            return with_z(table, file.path, self._report, header) if wanted[0] in layouts.POSES else table
+            if wanted[0] in layouts.POSES:
+                with suppress(LogError):  # Ground truth is usable without a readable z.
+                    table = with_z(table, file.path, self._report, header)
+            return table
         except HeaderError:
             if kind is not None:
                 with suppress(HeaderError):

@@ -37,7 +37,7 @@ _OVERLAP_S, _OVERLAP_SHARE = 1.5e-3, 0.1
 """The overlap of odometry intervals that rounding to milliseconds can cause, in seconds and as a fraction."""
 
 
-def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> Table:
+def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool, reads_z: bool = True) -> Table:
     """Read an odometry file. If it has both poses and twists, the table has the columns of both.
 
     Its layout is that of the preferred form, unless that form shows no motion.
@@ -64,7 +64,8 @@ def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool) -> 
             if np.array_equal(other.lines, table.lines):
                 trial.withdraw_used(second_trial)
                 table = replace(table, numbers={**other.numbers, **table.numbers}, units={**other.units, **table.units})
-    table = with_z(table, path, trial, header)
+    if reads_z:
+        table = with_z(table, path, trial, header)
     report.include(trial)
     return table
 

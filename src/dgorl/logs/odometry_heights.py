@@ -2,93 +2,197 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
-from math import floor, inf
+from math import dist, floor, hypot, inf, isfinite
 from pathlib import Path
+from statistics import fmean
+from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.configuration import Configuration
 from dgorl.errors import LogError, MeasurementError
+from dgorl.findings import Code
 from dgorl.logs.account import ReadReport
 from dgorl.logs.columns import LENGTH, Column, Layout
-from dgorl.logs.table import Table, read_table
+from dgorl.logs.table import HeaderError, Table, read_table
 from dgorl.measurements import Height
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import OFFSETS_ADVICE, has_height_offsets
+from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.screening import PoseScreen, PoseVerdict
 
 CLIMB_M = 0.3
 """A robot may fly if its odometry's z has varied by this much. That of wheels is constant."""
 
 _PERIOD_S = 0.1
+_AVERAGED = 10
+"""The mean of this many samples shows a climb, so that noise does not."""
+_ALOFT_M = 1.0
+"""A z that is farther from zero, and not constant, is that of a drone whose take-off was not recorded."""
+_SUNK_M = 0.8
+_STEEPEST_RAMP = 0.3
+"""A robot that first sinks this far, and more steeply than on this slope, has taken off with a z that points down."""
+_RESTART_SHARE = 0.25
+"""Odometry has restarted if it lands within this share of a jump from its origin."""
+_POINTS_DOWN = "sinks below its start as soon as it moves, so its z probably points down, as in NED"
+_TURN_UP = (
+    "name the columns of a table `north`, `east` and `down`, or set `axes: frd` in a topic map; "
+    "if the z does point up, set `heights_from_odometry: true`"
+)
 _Z = Layout("z", (Column("z", "*position.z pos_z position_z tz", units=LENGTH),))
 
 
-class HeightSampler:
-    """Turns the z of one robot's odometry into heights, at up to 10 Hz."""
+class Position(NamedTuple):
+    """The position in meters that odometry reports at ``stamp`` seconds. A coordinate that is invalid is NaN.
 
-    def __init__(self, robot: str) -> None:
+    ``variance`` is that of x, and ``resets`` changes whenever the source has reset its z.
+    """
+
+    stamp: float
+    x: float
+    y: float
+    z: float
+    variance: float = 0.0
+    resets: float = 0.0
+
+    @property
+    def xyz(self) -> tuple[float, float, float]:
+        """The three coordinates."""
+        return self.x, self.y, self.z
+
+
+class FlightWatch:
+    """Tells from one robot's valid positions whether it ``flies``, and whether their z ``points_down``."""
+
+    def __init__(self) -> None:
+        self.flies = False
+        self.sunk_at = inf
+        """The time in seconds at which it sank too steeply for a ramp, without having risen before."""
+        self._recent: deque[Position] = deque(maxlen=_AVERAGED)
+        self._start = 0.0
+        self._count = 0
+        self._left_at: Position | None = None
+        """The last position at the level of the start."""
+        self._has_risen = False
+
+    @property
+    def points_down(self) -> bool:
+        """Whether it has sunk like that, and has not risen above its start since."""
+        return self.sunk_at < inf and not self._has_risen
+
+    def add(self, position: Position) -> None:
+        """Take the next position."""
+        self._recent.append(position)
+        self._count += 1
+        level = fmean(each.z for each in self._recent)
+        if self._count <= _AVERAGED:
+            self._start = level
+        is_aloft = abs(level) > _ALOFT_M and position.z != self._recent[0].z
+        self.flies |= is_aloft or abs(level - self._start) > CLIMB_M
+        self._has_risen |= level > max(self._start, 0.0) + CLIMB_M or self._start > _ALOFT_M
+        if self._left_at is None or level > self._start - CLIMB_M / 2:
+            self._left_at = self._recent[len(self._recent) // 2]
+        driven = dist(self._left_at.xyz[:2], self._recent[len(self._recent) // 2].xyz[:2])
+        if self._start - level > max(_SUNK_M, _STEEPEST_RAMP * driven):
+            self.sunk_at = min(self.sunk_at, position.stamp)
+
+
+class HeightSampler:
+    """Turns the z of one robot's odometry into heights, at up to 10 Hz and without the steps of its resets.
+
+    ``is_used`` is the setting ``heights_from_odometry``. With None, the heights begin once the z shows a flight.
+    """
+
+    def __init__(self, robot: str, *, is_used: bool | None) -> None:
+        self.z: float | None = None
+        """The newest valid z in meters."""
+        self.watch = FlightWatch()
         self._robot = robot
+        self._is_used = is_used
+        self._screen = PoseScreen()
+        self._last: Position | None = None
+        self._shift = 0.0
         self._slot = -inf
 
-    def sample(self, stamp: float, z: float) -> list[Height]:
-        """Return the height for a pose at a time in seconds, unless it is invalid or follows the last too soon."""
-        slot = floor(stamp / _PERIOD_S + 1e-3)
+    @property
+    def fault(self) -> SensorFault | None:
+        """The fault of a z that points down, unless the user has stated its meaning. The poses are then mirrored."""
+        if self._is_used is not None or not self.watch.points_down:
+            return None
+        since = self.watch.sunk_at
+        return SensorFault(self._robot, "odometry", since, _POINTS_DOWN, "it is not used", _TURN_UP, Code.ODOMETRY_FORM)
+
+    def sample(self, position: Position) -> list[Height]:
+        """Return the height for the next position, unless that is invalid or follows the last too soon."""
+        verdict = self._screen.judge(position.stamp, position.xyz, position.variance)
+        if verdict is PoseVerdict.INVALID or not isfinite(position.resets):
+            return []
+        if self._last is not None and _was_reset(self._last, position):
+            self._shift += position.z - self._last.z
+        self._last = position
+        self.z = position.z - self._shift
+        slot = floor(position.stamp / _PERIOD_S + 1e-3)
         if slot == self._slot:
             return []
+        self._slot = slot
+        self.watch.add(position._replace(z=self.z))
+        if not (self.watch.flies if self._is_used is None else self._is_used):
+            return []
         try:
-            height = Height(self._robot, stamp, z)
+            return [Height(self._robot, position.stamp, self.z)]
         except MeasurementError:
             return []
-        self._slot = slot
-        return [height]
+
+
+def _was_reset(last: Position, position: Position) -> bool:
+    """Return whether the source has reported a reset, or has jumped back to its origin."""
+    jump = dist(last.xyz, position.xyz)
+    return position.resets != last.resets or (jump > CLIMB_M and hypot(*position.xyz) < _RESTART_SHARE * jump)
 
 
 def with_z(table: Table, path: Path, report: ReadReport, default_header: Sequence[str] = ()) -> Table:
-    """Return a table of poses with the column ``z`` of its file. The poses are usable without a readable one."""
+    """Return a table of poses with the column ``z`` of its file, if it has one. Raises LogError for a bad cell."""
     if "z" in table or "x" not in table:
         return table
-    with suppress(LogError):
+    try:
         other = read_table(path, [_Z], trial := ReadReport(), default_header=default_header)
-        if np.array_equal(other.lines, table.lines):
-            report.withdraw_used(trial)
-            return replace(table, numbers={**table.numbers, "z": other.numbers["z"]})
-    return table
+    except HeaderError:
+        return table
+    if not np.array_equal(other.lines, table.lines):
+        return table
+    report.withdraw_used(trial)
+    return replace(table, numbers={**table.numbers, "z": other.numbers["z"]})
 
 
 def choose_heights(
-    rows: Mapping[str, Array], measured: Collection[str], configuration: Configuration
+    rows: Mapping[str, Array], measured: Collection[str], path: Path, *, is_used: bool | None
 ) -> tuple[list[Height], list[str]]:
-    """Return the heights that the odometry gives under some settings, and notes for the user.
+    """Return the heights that the odometry of a log gives, and notes. Raises LogError if its z points down.
 
-    ``rows`` holds each robot's timestamps and z (N, 2) in the order of time. The ``measured`` robots have others.
+    ``rows`` holds each robot's positions (N, 6) in the order of time. The ``measured`` robots have other heights.
     """
-    rows = {robot: own[np.isfinite(own[:, 1])] for robot, own in sorted(rows.items()) if robot not in measured}
-    rows = {robot: own for robot, own in rows.items() if own[:, 1].any()}
-    if not configuration.heights_from_odometry:
-        climbing = [robot for robot, own in rows.items() if np.ptp(own[:, 1]) > CLIMB_M]
-        return [], [recommend_odometry_heights(climbing)] if climbing else []
-    heights = []
-    for robot, own in rows.items():
-        sampler = HeightSampler(robot)
-        heights += [height for stamp, z in own.tolist() for height in sampler.sample(stamp, z)]
-    if not heights and not measured:
+    heights = list[Height]()
+    flying = []
+    for robot, own in sorted(rows.items()):
+        positions = list(map(Position._make, own.tolist())) if np.nan_to_num(own[:, 3]).any() else []
+        if is_used is None and not _shows_flight(robot, positions, path):
+            continue
+        if is_used is not False and positions and robot not in measured:
+            sampler = HeightSampler(robot, is_used=True)
+            heights += [height for position in positions for height in sampler.sample(position)]
+            flying.append(robot)
+    if is_used and not heights and not measured:
         return [], ["`heights_from_odometry` has no effect, because no odometry has a z other than 0."]
-    return heights, recommend_offsets("the odometry", rows, configuration)
+    if is_used is None and flying:
+        return heights, [f"The z of the odometry of {', '.join(flying)} changes, so it is used as the height."]
+    return heights, []
 
 
-def recommend_odometry_heights(robots: Collection[str]) -> str:
-    """Return the note that the z of some robots' odometry is not used."""
-    return (
-        f"The z of the odometry of {', '.join(robots)} changes, but is not used. For flying robots, "
-        f"set `heights_from_odometry: true` in the file of --config. {OFFSETS_ADVICE}"
-    )
-
-
-def recommend_offsets(source: str, robots: Collection[str], configuration: Configuration) -> list[str]:
-    """Return the note that the heights of some robots count from the start of a source, unless offsets are set."""
-    if not robots or has_height_offsets(configuration):
-        return []
-    return [f"The heights of {', '.join(robots)} count from where {source} started. {OFFSETS_ADVICE}"]
+def _shows_flight(robot: str, positions: Sequence[Position], path: Path) -> bool:
+    sampler = HeightSampler(robot, is_used=None)
+    for position in positions:
+        sampler.sample(position)
+    if sampler.fault is not None:
+        raise LogError(path, None, f"the odometry of {robot} {_POINTS_DOWN}; {_TURN_UP}")
+    return sampler.watch.flies

@@ -1,4 +1,4 @@
-"""Recognizes PX4's tables of poses, and converts their NED axes to those of REP 103.
+"""Recognizes the tables of poses of PX4 and other autopilots, and converts their NED axes to those of REP 103.
 
 The result has x north, y west and z up, as for PX4's messages in a bag.
 """
@@ -61,6 +61,12 @@ LAYOUTS = (
 )
 """The topics ``vehicle_local_position`` and ``vehicle_odometry``. Each layout requires a column that only PX4 has."""
 _UNMARKED = _layout()
+_NAMED_AXES = Layout(
+    "",
+    (layouts.T, *(Column(name, units=LENGTH) for name in ("north", "east", "down"))),
+    (layouts.THETA, layouts.QX, layouts.QY, layouts.QZ, layouts.QW, layouts.NANOSECONDS, layouts.ROBOT),
+)
+"""A table of any autopilot whose columns are named after the axes."""
 
 
 def read_poses(
@@ -68,7 +74,11 @@ def read_poses(
 ) -> Table:
     """Read a table of poses or heights like ``read_table``, and convert it if it is PX4's."""
     own = (*LAYOUTS, _UNMARKED) if "vehicle_local_position" in path.name.lower() else LAYOUTS
-    table = read_table(path, (*own, *wanted), report, default_header=default_header)
+    table = read_table(path, (*own, *wanted, _NAMED_AXES), report, default_header=default_header)
+    if table.layout is _NAMED_AXES:
+        renamed = {"north": "x", "east": "y", "down": "z"}
+        numbers = {renamed.get(name, name): column for name, column in table.numbers.items()}
+        return from_ned(replace(table, numbers=numbers), wanted, report)
     return from_ned(table, wanted, report) if table.layout in own else table
 
 
@@ -89,9 +99,12 @@ def from_ned(table: Table, wanted: Sequence[Layout], report: ReadReport) -> Tabl
     numbers["resets"] = sum(counters, np.zeros(len(table)))
     layout = next((each for each in wanted if all(column.name in numbers for column in each.required)), None)
     if layout is None:
+        if table.layout is _NAMED_AXES:
+            raise LogError(table.path, None, "this table has NED axes, but no heading; add a column `yaw`")
         what = "this table of PX4 has NED axes, and needs the columns `x`, `y`, `z` and `heading` to be converted"
         raise LogError(table.path, None, f"{what}; export all columns of vehicle_local_position")
-    report.note(f"{table.path.name}: the poses are PX4's, so their NED axes are converted to north, west and up.")
+    cause = "the poses count north, east and down" if table.layout is _NAMED_AXES else "the poses are PX4's"
+    report.note(f"{table.path.name}: {cause}, so their NED axes are converted to north, west and up.")
     texts = {name: column for name, column in table.texts.items() if name == "robot"}
     return replace(table, layout=layout, numbers=numbers, texts=texts)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -58,7 +59,10 @@ def _read(
     path: Path, robots: Collection[str], span: Span | None, report: ReadReport, *, needs_headings: bool
 ) -> tuple[dict[str, Array], dict[str, Array]]:
     wanted = layouts.POSES if needs_headings else layouts.POSES_OR_POSITIONS
-    table = with_robot_column(with_z(px4.read_poses(path, wanted, report), path, report), "robot", "")
+    table = px4.read_poses(path, wanted, report)
+    with suppress(LogError):  # Ground truth is usable without a readable z.
+        table = with_z(table, path, report)
+    table = with_robot_column(table, "robot", "")
     table = Roster(robots, (), report, is_open=False).resolve(table, "robot").complete(["t", "robot"], report)
     table = Timebase(report, span).convert(table)
     truth = truth_of([table], span, report)

@@ -1,22 +1,24 @@
 """Compares the twists of an odometry source with its poses, and chooses the form that is right.
 
 The form is changed only for a known defect: poses that are missing or that jump, and twists that are missing, have no
-sign or are in the fixed frame. ``twist_doubt`` covers any other disagreement about a turn.
+sign, are in degrees or are in the fixed frame. ``twist_doubt`` covers any other disagreement about a turn.
 """
 
 from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from math import inf
+from statistics import median
 from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.findings import Code
 from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.gyro_check import CHECK
 
 
 @dataclass(frozen=True)
@@ -36,6 +38,9 @@ class _Tuning:
     """The twists replace the poses after this many corrections within this many seconds."""
     least_motion: tuple[float, float] = (0.1, 0.5)
     """The poses are unusable if they have never changed while the twists add up to these meters or radians."""
+    least_compared_turn: float = 0.05
+    largest_gyro_jitter: float = 0.15
+    """The unit of the twists shows in a turn of these radians, or in rates that mostly change by this many rad/s."""
 
 
 _TUNING = _Tuning()
@@ -65,6 +70,7 @@ class Defect(Enum):
     NO_TWISTS = "has twists of zero while its poses change", "fill in the speed and the turn rate", Form.POSES
     UNSIGNED = "has a positive speed while its poses move backward", "give the speed with its sign", Form.POSES
     FIXED_FRAME = "has twists in the fixed frame of its poses", "give the twists in the robot's body frame", Form.POSES
+    DEGREES = "has turn rates in degrees per second", "give the twist's turn rate in rad/s", Form.POSES
     UNEXPLAINED = (
         "has twists that contradict its poses",
         "check the units and signs of both, and remove the wrong one",
@@ -114,6 +120,18 @@ class _Block:
     twist_chord: complex = 0j
     fixed: complex = 0j
     twist_turn: float = 0.0
+    jitters: list[float] = field(default_factory=list)
+    """The changes of the twists' turn rate in rad/s, and those of the poses' below."""
+    pose_jitters: list[float] = field(default_factory=list)
+
+    @property
+    def is_in_degrees(self) -> bool:
+        """Whether the twists turn or jitter about 57 times as much as the poses. A straight shows only jitter."""
+        low, high = CHECK.degree_ratios
+        if abs(self.turn) > _TUNING.least_compared_turn and low < self.twist_turn / self.turn < high:
+            return True
+        jitter = median(self.jitters) if len(self.jitters) > 3 else 0.0
+        return jitter > _TUNING.largest_gyro_jitter and jitter > low * median(self.pose_jitters)
 
 
 class FormCheck:
@@ -128,6 +146,7 @@ class FormCheck:
         self._since: dict[Defect, float] = {}
         self._corrections: deque[float] = deque(maxlen=_TUNING.corrections[0])
         self._first_pose: Sequence[float] | None = None
+        self._turn_rate = 0.0
         self._unseen = [0j, 0j]
         """The travel and the turn that the twists reported, or infinity once that part of the pose has changed."""
 
@@ -162,7 +181,8 @@ class FormCheck:
             if pose is not None and first is not None and pose[part] != first[part]:
                 self._unseen[k] = inf
             self._unseen[k] += rate * duration
-            if _TUNING.least_motion[k] < abs(self._unseen[k]) < inf:
+            is_known_unit = k == 0 or self._blocks[Defect.DEGREES] < _TUNING.least_blocks
+            if is_known_unit and _TUNING.least_motion[k] < abs(self._unseen[k]) < inf:
                 self._choose(Defect.NO_POSES)
         if self._found and self._found[0] is Defect.NO_POSES and min(map(abs, self._unseen)) == inf:
             self._found, self.form = None, self._first  # The poses only began late.
@@ -205,6 +225,10 @@ class FormCheck:
         block.twist_chord += by_twist[0].real + lateral * by_twist[0].imag
         block.fixed += sum(map(_velocity, step.twists)) / 2 * (step.end - step.start)
         block.twist_turn += by_twist[1]
+        rate = step.turn / (step.end - step.start)
+        block.jitters.append(abs(step.twists[1][-1] - step.twists[0][-1]))
+        block.pose_jitters.append(abs(rate - self._turn_rate))
+        self._turn_rate = rate
         if step.end - block.start >= _TUNING.block_s - 1e-3:
             self._block = None
             self._judge(block)
@@ -217,7 +241,9 @@ class FormCheck:
         error = abs(block.chord - block.twist_chord)
         turns_agree = abs(block.turn - block.twist_turn) < _TUNING.tolerance[1] + _TUNING.tolerance_share * turn
         defect: Defect | None = Defect.UNEXPLAINED
-        if error < allowed and turns_agree:
+        if block.is_in_degrees:
+            defect = Defect.DEGREES
+        elif error < allowed and turns_agree:
             if not (block.twist_chord or block.twist_turn):
                 return  # Twists that are never filled in fit a small motion too.
             defect = None
@@ -242,7 +268,7 @@ class FormCheck:
         form = defect.value[2]
         if form is None and (self._found is not None or self.form is Form.POSES):
             return
-        if self._found is not None and self._found[0] is Defect.NO_POSES:
+        if self._found is not None and self._found[0] is Defect.NO_POSES and defect is not Defect.DEGREES:
             return
         if form is not None and self._found is not None and self._found[0].value[2] is form:
             defect = max(self._found[0], defect, key=lambda each: self._blocks[each])

@@ -6,8 +6,7 @@ from dgorl.configuration import Configuration
 from dgorl.measurements import WORLD
 
 USUAL_SIGMA_M = 1.5
-"""The prior σ that is recommended. It suits levels that differ by up to 3 m."""
-OFFSETS_ADVICE = f"If the robots start on different levels, set `priors: {{height_offset: {USUAL_SIGMA_M}}}`."
+"""The prior σ of the offset of a robot that reports heights. It suits levels that differ by up to 3 m."""
 
 
 def configured_offset(configuration: Configuration, name: str) -> float:
@@ -15,12 +14,20 @@ def configured_offset(configuration: Configuration, name: str) -> float:
     return configuration.devices.get(name, {}).get("height_offset", 0.0)
 
 
-def offset_sigma(configuration: Configuration, name: str) -> float:
-    """Return the prior σ of the part that is estimated, in meters. It is zero for a name that is exempt."""
+def stated_sigma(configuration: Configuration, name: str) -> float | None:
+    """Return the prior σ in meters that the settings give an offset, if any. It is zero for a name that is exempt."""
     if not configuration.calibration or name == WORLD or configuration.odometry.get(name) == "none":
         return 0.0
     usual = 0.0 if name in configuration.beacons else configuration.priors.height_offset
-    return configuration.devices.get(name, {}).get("height_offset_sigma", usual)
+    own = configuration.devices.get(name, {}).get("height_offset_sigma")
+    return usual if own is None else own
+
+
+def offset_sigma(configuration: Configuration, name: str, *, has_heights: bool) -> float:
+    """Return the prior σ of the part that is estimated, in meters. It is zero if no part is."""
+    if (stated := stated_sigma(configuration, name)) is not None:
+        return stated
+    return USUAL_SIGMA_M if has_heights else 0.0
 
 
 def has_height_offsets(configuration: Configuration) -> bool:

@@ -9,7 +9,7 @@ from numpy.typing import ArrayLike
 
 from dgorl.configuration import ANTENNA_MARK, Configuration, Place, Radio
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import configured_offset, offset_sigma
+from dgorl.sensing.height_offsets import configured_offset, stated_sigma
 
 MINIMUM_DISTANCE = 0.1
 """Distances are clamped to this many meters, because the model has no meaning in the near field."""
@@ -43,7 +43,7 @@ def _mounted_on(configuration: Configuration, robot: str) -> Mapping[str, Place]
 def needs_origin(configuration: Configuration, *names: str) -> bool:
     """Return whether a position that is measured between some names differs from a range between their antennas."""
     is_off_center = (any(map(any, antennas_of(configuration, name).values())) for name in names)
-    has_offset = any(offset_sigma(configuration, name) for name in names)
+    has_offset = any(stated_sigma(configuration, name) for name in names)
     return any(is_off_center) or has_offset or any(configuration.odometry.get(name) == "none" for name in names)
 
 

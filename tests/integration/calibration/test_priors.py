@@ -20,6 +20,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.model import build_model
 from dgorl.estimator.tracking.priors import Circumstances
+from dgorl.sensing.height_offsets import USUAL_SIGMA_M
 from tests.support.site_maps import map_of
 from tests.support.teams import simulated
 
@@ -66,7 +67,7 @@ def test_the_reference_gives_the_default_of_each_prior(name):
         sigmas = [getattr(each, name) for each in vars(STATISTICS.odometry_models).values()]
         assert f"it is {min(sigmas)} to {max(sigmas)}, depending on the odometry model" in text
     elif name == "height_offset":
-        assert Priors.height_offset == 0.0
+        assert f"it is {USUAL_SIGMA_M} for a robot that reports heights" in text
         assert "With 0, the reported heights are believed" in text
     elif name == "range_scale":
         assert f"it is {sensors.range_scale}, or {sensors.surveyed_range_scale} with" in text

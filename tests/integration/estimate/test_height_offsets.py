@@ -15,7 +15,6 @@ from dgorl.calibration.learned import fit_estimated
 from dgorl.calibration.recording import fit_recording
 from dgorl.calibration.settings import settings
 from dgorl.diagnostics.heights import check_heights
-from dgorl.diagnostics.levels import check_levels
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
 from dgorl.logs.log import in_order
@@ -23,6 +22,7 @@ from dgorl.simulation.recording import record_motion
 from dgorl.simulation.world import move
 
 OFFSETS = {"priors": {"height_offset": 1.5}}
+BELIEVED = {"priors": {"height_offset": 0.0}}
 TEAM = Scenario(
     robots=3, drones=3, area=8.0, steps=320, period=0.25, sensors=("range",), odometry_type="visual_inertial"
 )
@@ -68,8 +68,8 @@ def true_rise(log: dgorl.Log, peer: str) -> float:
 @pytest.mark.long
 def test_the_offsets_repair_heights_that_would_be_confidently_wrong():
     log = climbing_team()
-    believed = score(log, replay(log, {}))
-    ticks = replay(log)
+    believed = score(log, replay(log, BELIEVED))
+    ticks = replay(log, {})
     assert believed["z_coverage_95"] < 0.1
     assert score(log, ticks)["spatial_rmse_m"] < believed["spatial_rmse_m"] / 2
     for name, peer in ticks[-1].estimates["r1"].items():
@@ -108,8 +108,8 @@ def test_known_offsets_are_the_same_as_heights_from_one_level():
     raised = (
         replace(m, z=m.z + devices[m.robot]["height_offset"]) if isinstance(m, Height) else m for m in log.measurements
     )
-    configured = replay(log, {"devices": devices})[20].estimates["r1"]
-    expected = replay(replace(log, measurements=tuple(raised)), {})[20].estimates["r1"]
+    configured = replay(log, {**BELIEVED, "devices": devices})[20].estimates["r1"]
+    expected = replay(replace(log, measurements=tuple(raised)), BELIEVED)[20].estimates["r1"]
     for name in ("r2", "r3"):
         assert configured[name].z == pytest.approx(expected[name].z)
         np.testing.assert_allclose(configured[name].pose, expected[name].pose, atol=1e-3)
@@ -163,17 +163,48 @@ def test_calibration_writes_the_levels(fit):
 
 
 @pytest.mark.long
-def test_the_doctor_recommends_offsets_only_for_levels_that_differ():
-    log = climbing_team()
-    finding = check_levels(log, log.settings())
-    assert "r1 and r2 count their heights from levels that differ" in finding.what
-    assert finding.settings == OFFSETS
-    assert check_levels(log, log.settings(OFFSETS)) is None
-    level = fly(levels=np.zeros(3))
-    assert check_levels(level, level.settings()) is None
+def test_calibration_writes_no_levels_for_drones_on_one():
+    devices = settings(fit_estimated(fly(levels=np.zeros(3)))).get("devices", {})
+    assert not any("height_offset" in own for own in devices.values())
 
 
-def test_a_rangefinder_over_tables_gets_no_offsets():
+def spoil_heights(log, robot, error):
+    """Return a log in which a function of the time is added to a robot's heights. NaN leaves a height out."""
+    spoiled = []
+    for m in log.measurements:
+        if not (isinstance(m, Height) and m.robot == robot):
+            spoiled.append(m)
+        elif np.isfinite(error(m.stamp)):
+            spoiled.append(replace(m, z=m.z + error(m.stamp)))
+    return replace(log, measurements=tuple(spoiled))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "error",
+    [
+        lambda t: 0.025 * t,
+        lambda t: 4.0 * (t > 40.0),
+        lambda t: np.nan if 37.0 < t < 40.0 else -2.0 * (t >= 40.0),
+    ],
+    ids=["drift", "reset", "gap"],
+)
+def test_a_faulty_height_stays_within_its_bounds(error):
+    log = spoil_heights(climbing_team(), "r3", error)
+    last = replay(log, {})[-1].estimates["r1"]["r3"]
+    assert last.z == pytest.approx(true_rise(log, "r3"), abs=4 * last.z_sigma)
+    assert last.z_sigma < 0.5
+
+
+@pytest.mark.long
+def test_a_drone_gets_its_offset_when_it_reports_its_first_height():
+    log = spoil_heights(climbing_team(), "r2", lambda t: np.nan if t < 2.0 else 0.0)
+    last = replay(log, {})[-1].estimates["r1"]
+    assert ("r2",) in [each.robots for each in last.calibration.parameters if each.name == "height_offset"]
+    assert last["r2"].z == pytest.approx(true_rise(log, "r2"), abs=4 * last["r2"].z_sigma)
+
+
+def test_the_doctor_finds_a_rangefinder_over_tables():
     log = climbing_team()
     over_tables = (
         replace(m, z=m.z - 0.75) if isinstance(m, Height) and m.robot == "r2" and m.stamp % 12 < 4 else m
@@ -181,7 +212,6 @@ def test_a_rangefinder_over_tables_gets_no_offsets():
     )
     tables = replace(log, measurements=tuple(over_tables))
     assert (find_jumping(log), find_jumping(tables)) == ([], ["r2"])
-    assert check_levels(tables, tables.settings()) is None
 
 
 @pytest.mark.long

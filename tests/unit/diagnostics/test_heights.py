@@ -18,7 +18,7 @@ FLYING = replace(PLANAR, drones=3)
 
 
 def texts(log: Log) -> list[str]:
-    return [finding.what for finding in check_heights(log, Configuration())]
+    return [finding.what for finding in check_heights(log, Configuration(priors={"height_offset": 0}))]
 
 
 def changed(log: Log, change: Callable[[Measurement], Measurement | None]) -> Log:

@@ -17,12 +17,14 @@ from dgorl.live.ros2.inputs import Inputs
 from dgorl.logs import formats
 from dgorl.logs.bags.read import BagOptions
 from dgorl.logs.convert.mcap import write_mcap
+from dgorl.logs.odometry_heights import HeightSampler, Position
 from dgorl.logs.writer import write_folder
 from tests.support.bags.recorder import Recorded, message, store, write_bag
 from tests.support.live.bench import Bench
 from tests.support.ros2.fake_node import FakeNode
 
 ON = "heights_from_odometry: true\n"
+OFF = "heights_from_odometry: false\n"
 CLIMB_M_S = 0.5
 STAMPS = 100.0 + np.arange(40) / 20
 TYPES = store(2)
@@ -78,41 +80,86 @@ def expected_heights() -> list[tuple]:
 
 
 @pytest.mark.parametrize("read", [read_tables, read_bag])
-def test_the_z_of_odometry_is_a_height_at_10_hz_and_the_offsets_are_recommended(tmp_path, read):
-    log = read(tmp_path, ON)
-    assert heights_in(log) == expected_heights()
-    assert any("r2 count from where the odometry started" in note and "height_offset" in note for note in log.notes)
+@pytest.mark.parametrize("settings", [ON, ""])
+def test_the_z_of_odometry_is_a_height_at_10_hz(tmp_path, read, settings):
+    assert heights_in(read(tmp_path, settings)) == expected_heights()
 
 
 @pytest.mark.parametrize("read", [read_tables, read_bag])
-def test_an_unused_z_that_changes_is_pointed_out(tmp_path, read):
-    log = read(tmp_path, "")
-    assert not heights_in(log)
-    assert any("odometry of r2 changes" in note and "heights_from_odometry: true" in note for note in log.notes)
+def test_the_setting_can_turn_it_off(tmp_path, read):
+    assert not heights_in(read(tmp_path, OFF))
 
 
-@pytest.mark.parametrize("read", [read_tables, read_bag])
-def test_offsets_that_are_set_are_not_recommended(tmp_path, read):
-    assert not [note for note in read(tmp_path, ON + "priors: {height_offset: 1}").notes if "height" in note]
-
-
-def test_inspect_recommends_the_offsets_for_a_bag_of_drones(tmp_path, capsys):
+def test_inspect_says_that_the_z_is_used(tmp_path, capsys):
     inspect.main(inspect.Options(write_bag(tmp_path / "bag", TYPES, odometry_messages()), json=True))
     (note,) = (note for note in json.loads(capsys.readouterr().out)["notes"] if "height" in note)
-    assert "heights_from_odometry: true" in note
-    assert "height_offset" in note
+    assert "r2" in note
 
 
-def test_a_rangefinder_takes_precedence_and_gets_no_recommendation(tmp_path):
+@pytest.mark.parametrize("level", [0.0, 0.5])
+def test_the_noise_of_a_ground_robots_z_is_no_height(tmp_path, level):
+    random = np.random.default_rng(0)
+    assert not heights_in(read_tables(tmp_path, "", z=lambda *_: random.normal(level, 0.05)))
+
+
+def test_a_rangefinder_takes_precedence(tmp_path):
     log = read_tables(tmp_path, ON, heights="t,robot,z\n101,r2,7\n")
     assert heights_in(log) == [("r2", 101.0, 7.0)]
-    assert not [note for note in log.notes if "height_offset" in note]
 
 
-def test_poses_with_an_unreadable_z_stay_usable_and_the_setting_says_that_it_has_no_effect(tmp_path):
-    log = read_tables(tmp_path, ON, z=lambda *_: "high")
-    assert log.robots == ("r1", "r2")
+def test_an_unreadable_z_is_named_with_its_line(tmp_path):
+    with pytest.raises(dgorl.LogError, match=r"odometry\.csv:2: `z`"):
+        read_tables(tmp_path, "", z=lambda *_: "high")
+    assert dgorl.open(tmp_path / "log", config=write_config(tmp_path, OFF)).robots == ("r1", "r2")
+
+
+def test_the_setting_says_if_it_has_no_effect(tmp_path):
+    log = read_tables(tmp_path, ON, z=lambda *_: 0.0)
     assert "`heights_from_odometry` has no effect, because no odometry has a z other than 0." in log.notes
+
+
+def test_a_z_that_points_down_is_refused_unless_its_meaning_is_stated(tmp_path):
+    with pytest.raises(dgorl.LogError, match="NED"):
+        read_tables(tmp_path, "", z=lambda _, stamp: -2.0 * max(stamp - 100.5, 0.0))
+    assert heights_in(dgorl.open(tmp_path / "log", config=write_config(tmp_path, ON)))
+
+
+def sample(positions, is_used=None):
+    sampler = HeightSampler("r1", is_used=is_used)
+    heights = [height.z for k, each in enumerate(positions) for height in sampler.sample(Position(k / 10, *each))]
+    return heights, sampler.fault
+
+
+def test_a_ramp_down_is_no_take_off():
+    heights, fault = sample((k / 10, 0.0, -0.015 * k) for k in range(300))
+    assert fault is None
+    assert heights[-1] == pytest.approx(-0.015 * 299)
+
+
+def test_the_doubt_about_a_z_ends_when_it_rises_above_its_start():
+    dive = [(0.0, 0.0, -0.05 * k) for k in range(60)]
+    assert sample(dive)[1] is not None
+    assert sample([*dive, *((0.0, 0.0, 0.05 * k - 3.0) for k in range(90))])[1] is None
+
+
+@pytest.mark.parametrize(
+    "later",
+    [(5.0, 1.0, 7.0, 0.0, 1.0), (0.02, 0.0, 0.01), (5.0, 1.0, np.nan), (0.0, 0.0, 0.0, 9999.0)],
+    ids=["reset", "restart", "invalid", "lost"],
+)
+def test_no_fault_of_the_odometry_changes_the_height(later):
+    heights, _ = sample([(5.0, 1.0, 2.0)] * 5 + [later] * 5, is_used=True)
+    np.testing.assert_allclose(heights, 2.0)
+
+
+def test_columns_of_north_east_and_down_are_converted(tmp_path):
+    rows = [f"{k / 10},{robot},{k / 10},{k / 20},{-k / 10},0" for k in range(20) for robot in ("r1", "r2")]
+    (tmp_path / "odometry.csv").write_text("\n".join(["t,robot,north,east,down,yaw", *rows]))
+    (tmp_path / "ranges.csv").write_text("t,from,to,range\n1,r1,r2,3\n")
+    log = dgorl.open(tmp_path)
+    step = next(m for m in log.measurements if isinstance(m, dgorl.Displacement))
+    assert (step.dx, step.dy) == pytest.approx((0.1, -0.05))
+    assert heights_in(log)[-2:] == [(robot, 1.9, 1.9) for robot in ("r1", "r2")]
 
 
 def run_node(folder: Path, robot: str, bag_map: Path) -> list[tuple[str, float, float]]:

@@ -20,7 +20,7 @@ from dgorl.measurements import Displacement, Movement, Range
 from dgorl.se2 import Array
 from dgorl.sensing.forms import Form
 from dgorl.sensing.kinds import BY_NAME
-from dgorl.sensing.steps import OdometryStream, Sample, Source
+from dgorl.sensing.steps import OdometryStream, Sample, Source, convert_recording
 from dgorl.sensing.trajectory import dead_reckon
 from tests.support.curves import ROBOTS, STEP, TIMES, measurements, motion
 
@@ -189,3 +189,17 @@ def test_twists_of_zero_earn_no_trust_from_a_small_first_turn() -> None:
     for k, heading in enumerate(headings):
         steps += stream.add(Sample(k / 4, (0.12 * max(k - 6, 0), 0.0, heading), (0.0, 0.0, 0.0)))
     assert dead_reckon([*steps, *stream.finish()]).headings[-1] == pytest.approx(1.4)
+
+
+@pytest.mark.parametrize("turn_rate", [0.0, 0.3])
+@pytest.mark.parametrize("first", list(Form))
+def test_poses_are_trusted_over_twists_in_degrees(turn_rate, first):
+    stamps = (np.arange(200) / 10).tolist()
+    noise = np.random.default_rng(0).normal(0.5, 1.4, len(stamps))
+    samples = [
+        Sample(t, se2.exp(np.array([0.4 * t, 0.0, turn_rate * t])).tolist(), (0.4, 0.0, np.degrees(turn_rate) + error))
+        for t, error in zip(stamps, noise, strict=True)
+    ]
+    converted = convert_recording(Source("r1", first), stamps, samples.__iter__, lambda *_: None)
+    assert converted.form is Form.POSES
+    assert all(step.covariance is None for step in converted.steps[30:])

@@ -233,7 +233,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         tolerance=options.transform_tolerance,
         permit=read_permit_settings(options, team.configuration, options.team),
         detects_lifts=wants_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
-        has_odometry_heights=team.configuration.heights_from_odometry and not has_height_topic(bag_map, options.robot),
+        has_odometry_heights=not has_height_topic(bag_map, options.robot) and team.configuration.heights_from_odometry,
         speed_limit_topic=options.speed_limit_topic,
         guard=_guard_settings(options, team),
     )

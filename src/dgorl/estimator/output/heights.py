@@ -15,7 +15,7 @@ from dgorl.estimator.output.reasons import because
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed
-from dgorl.sensing.height_offsets import configured_offset, offset_sigma
+from dgorl.sensing.height_offsets import configured_offset, stated_sigma
 
 
 class Rise(NamedTuple):
@@ -63,7 +63,7 @@ class Heights:
 
     def _has_height(self, name: str) -> bool:
         given = self._view.given
-        return name in self._view.heights or bool(configured_offset(given, name) or offset_sigma(given, name))
+        return name in self._view.heights or bool(configured_offset(given, name) or stated_sigma(given, name))
 
     def _report_of(self, name: str) -> tuple[float, float]:
         """Return the height that a robot reports, with its configured offset, and its variance."""
@@ -82,7 +82,7 @@ class Heights:
             variance = max(float(row @ offsets.covariance @ row), 0.0)
             of_one_side = max(float(row @ offsets.of_one_side @ row), 0.0)
             rise = rise.plus(Rise(float(row @ offsets.values), variance, of_one_side))
-        prior = sum(offset_sigma(self._view.given, robot) ** 2 for robot in signs)
+        prior = sum(self._view.height_offset_sigma(robot, self._now) ** 2 for robot in signs)
         return rise.plus(Rise(0.0, prior, prior))
 
 

@@ -152,7 +152,7 @@ def _graph_spread(parameter: Parameter, configuration: Configuration) -> Spread:
     """A graph cannot choose between models, so its scales have the widest one, and its drifts the presumed one."""
     (name, robots), odometry = parameter, STATISTICS.odometry_models.poor
     if name == height.HEIGHT_OFFSET:
-        return Spread(own=offset_sigma(configuration, robots[0]))
+        return Spread(own=offset_sigma(configuration, robots[0], has_heights=True))
     if robots and not name.endswith("_scale"):
         odometry = presumed_model(STATISTICS, configuration, robots[0])
     spread = spread_of(name, odometry, STATISTICS, configuration)

@@ -310,6 +310,8 @@ class FilterStatistics:
 
     height_walk: float = 0.023  # measured
     """The drift of a height offset in m/√s. It is the RMS of eight runs of visual-inertial odometry on EuRoC."""
+    fast_height_walk: float = 0.12  # chosen
+    """The other rate that competes with it. A barometer can drift by 2 m in five minutes."""
 
     tempering: float = 0.65  # fitted
     """The published odds between modes are raised to this power, because the model is not exact."""

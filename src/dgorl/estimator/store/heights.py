@@ -8,6 +8,7 @@ from math import inf
 import numpy as np
 
 from dgorl import _core
+from dgorl.estimator.store.height_steps import CONTEXT, find_steps
 from dgorl.estimator.store.selection import UNREPORTED, second, select_excess
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import Height, Measurement
@@ -18,11 +19,19 @@ HEIGHT_SIGMA = 0.1
 
 
 class Heights:
-    """The height measurements of one robot, as sorted rows of timestamp, height and standard deviation."""
+    """The height measurements of one robot, as sorted rows of timestamp, height and standard deviation.
 
-    def __init__(self, robot: str) -> None:
+    If it ``removes_steps``, the heights continue across any step that the robot cannot have flown.
+    """
+
+    def __init__(self, robot: str, *, removes_steps: bool = False) -> None:
         self._robot = robot
+        self._removes_steps = removes_steps
         self._rows = np.zeros((0, 3))
+        self._shifts = np.zeros(0)
+        """The sum of the steps up to each row, in meters."""
+        self.began = inf
+        """The time of the first height in seconds, which is kept when that is forgotten."""
 
     def has(self, m: Height) -> bool:
         """Return whether this measurement was added before."""
@@ -41,7 +50,17 @@ class Heights:
                 rows = enumerate(self._rows[first:last].tolist(), int(first))
                 orders = {(t, self._robot, self._robot, z, sigma, 0, 0, UNREPORTED): k for k, (t, z, sigma) in rows}
                 self._rows = np.delete(self._rows, [orders[order] for order in select_excess(orders)], axis=0)
+        self.began = min(self.began, float(self._rows[0, 0]))
+        self._renew_shifts(int(np.searchsorted(self._rows[:, 0], min(touched) - 1, "right")))
         return float(np.nextafter(min(touched) - 1, inf))
+
+    def _renew_shifts(self, first: int) -> None:
+        """Sum the steps again from the row ``first`` on."""
+        steps = np.zeros(len(self._rows) - first)
+        if self._removes_steps:
+            steps = find_steps(self._rows[max(first - CONTEXT, 0) :])[-len(steps) :]
+        steps[0] += self._shifts[first - 1] if first else 0.0
+        self._shifts = np.concatenate([self._shifts[:first], np.cumsum(steps)])
 
     def at(self, stamps: Array, until: float) -> tuple[Array, Array]:
         """Return the heights (M,) at these timestamps and their variances, from the measurements up to ``until``.
@@ -49,7 +68,7 @@ class Heights:
         Heights are interpolated linearly. An altimeter's error persists, so several measurements do not reduce the
         variance. A robot that has not reported a height is on the ground.
         """
-        return _core.heights_at(self._rows, stamps, until)
+        return _core.heights_at(self.since(float(np.min(stamps, initial=until))), stamps, until)
 
     def newest(self, now: float) -> tuple[float, float] | None:
         """Return the height at ``now`` seconds and its variance, or None if none has been measured by then."""
@@ -59,16 +78,23 @@ class Heights:
         return float(z[0]), float(variance[0])
 
     def since(self, stamp: float) -> Array:
-        """Return the rows (K, 3) that determine the heights from ``stamp`` seconds on."""
-        return self._rows[max(int(np.searchsorted(self._rows[:, 0], stamp, "left")) - 1, 0) :]
+        """Return the rows (K, 3) that determine the heights and their gaps from ``stamp`` seconds on."""
+        first = max(int(np.searchsorted(self._rows[:, 0], stamp, "left")) - 2, 0)
+        rows = self._rows[first:].copy()
+        rows[:, 1] -= self._shifts[first:]
+        return rows
 
     def forget(self, before: float) -> None:
-        """Drop the measurements before this time, except the last one."""
-        self._rows = self.since(before)
+        """Drop the measurements before this time, except the last few."""
+        first = max(int(np.searchsorted(self._rows[:, 0], before - 1, "right")) - CONTEXT, 0)
+        self._rows = self._rows[first:]
+        self._shifts = self._shifts[first:]
 
     def rewind(self, since: float) -> None:
         """Drop the measurements after this time."""
         self._rows = self._rows[: np.searchsorted(self._rows[:, 0], since, "right")]
+        self._shifts = self._shifts[: len(self._rows)]
+        self.began = self.began if self.began <= since else inf
 
 
 def heights_of(measurements: Iterable[Measurement]) -> dict[str, Heights]:

@@ -128,6 +128,13 @@ class Trajectory:
             self._update_segments()
         return since
 
+    def fly_from(self, stamp: float) -> bool:
+        """Let the robot fly from ``stamp`` seconds on, and return whether that has rebuilt its trajectory segments."""
+        is_rebuilt = self.core.fly_from(stamp)
+        if is_rebuilt:
+            self._update_segments()
+        return is_rebuilt
+
     def replace(self, since: float, odometry: Sequence[Odometry | Displacement]) -> None:
         """Replace the odometry that ends after ``since`` seconds, and rebuild the trajectory segments."""
         self.core.replace(since, [odometry_row(m, self._stated) for m in odometry])

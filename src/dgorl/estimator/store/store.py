@@ -30,7 +30,7 @@ from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
 from dgorl.estimator.store.tables import Table
 from dgorl.estimator.store.tags import explain_unused, find_beacon_times, find_named_antennas, sight_tag
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
+from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, MAX_ODOMETRY_GAP_S
 from dgorl.measurements import (
     BODY_ORIGIN,
     WORLD,
@@ -45,6 +45,7 @@ from dgorl.measurements import (
     known_at,
 )
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.height_offsets import stated_sigma
 from dgorl.sensing.kinds import BY_CLASS, KINDS, OPTIONAL, Kind
 from dgorl.sensing.radio import antennas_of, needs_origin
 
@@ -182,6 +183,8 @@ class MeasurementStore:
             gyro.rewind(since)
         for trajectory in self.trajectories.values():
             trajectory.rewind(since)
+            if trajectory.robot in self.heights:
+                trajectory.fly_from(self.heights[trajectory.robot].began)
             self._number_segments(trajectory)
         for robot in [robot for robot, each in self.trajectories.items() if not each.segments]:
             del self.trajectories[robot]
@@ -272,9 +275,8 @@ class MeasurementStore:
         if self._tags:
             self._add_sightings(by_class)
         odometry = _by_robot(by_class[Odometry] + by_class[Displacement])
-        earliest_change = [self._take_odometry(odometry, _by_robot(by_class[YawRate]))]
-        for robot, heights in _by_robot(by_class[Height]).items():
-            earliest_change.append(self._heights_of(robot).add(heights))
+        earliest_change = list(starmap(self._take_heights, _by_robot(by_class[Height]).items()))
+        earliest_change.append(self._take_odometry(odometry, _by_robot(by_class[YawRate])))
         earliest_change += [self._take_scalars(kind, rows) for kind in KINDS if (rows := by_class[kind.measurement])]
         # The gyro checks consult the ranges and the peers' motion, so they come last.
         raw = [known_at(m) for kind in (Odometry, Displacement, YawRate) for m in by_class[kind]] if self._gyros else ()
@@ -380,10 +382,17 @@ class MeasurementStore:
         self.trajectories[robot].replace(since, fused)
         return self._note_change(robot, fused, -inf)
 
-    def _heights_of(self, robot: str) -> Heights:
+    def _take_heights(self, robot: str, measured: Sequence[Height]) -> float:
         from dgorl.estimator.store.heights import Heights
 
-        return self.heights.setdefault(robot, Heights(robot))
+        if robot not in self.heights:  # Without an offset, nothing could correct a step that was real.
+            self.heights[robot] = Heights(robot, removes_steps=stated_sigma(self.configuration, robot) != 0.0)
+        changed = self.heights[robot].add(measured)
+        began = self.heights[robot].began
+        if robot in self.trajectories and self.trajectories[robot].fly_from(began):
+            self._reattach(robot, -inf)
+            return min(changed, began - MAX_ODOMETRY_GAP_S)
+        return changed
 
     def _extend_trajectories(self, odometry: Mapping[str, Sequence[Odometry | Displacement]]) -> float:
         """Add odometry to each robot's trajectory, and return the earliest time in seconds that changed."""
@@ -395,9 +404,22 @@ class MeasurementStore:
                 is_gyro_aided = declared_type(self.configuration, robot) == "gyro_aided"
                 self.trajectories[robot] = Trajectory(robot, motion, beacon, is_gyro_aided=is_gyro_aided)
                 self._cores[robot] = self.trajectories[robot].core
+                if robot in self.heights:
+                    self.trajectories[robot].fly_from(self.heights[robot].began)
             rebuilt_since = self.trajectories[robot].add(odometry[robot])
             earliest_change = min(earliest_change, self._note_change(robot, odometry[robot], rebuilt_since))
         return earliest_change
+
+    def _reattach(self, robot: str, rebuilt_since: float) -> None:
+        trajectory = self.trajectories[robot]
+        if trajectory.jumps:
+            self.rejected[f"odometry of {robot} faster than the limits"] = trajectory.jumps
+        elif robot in self.heights:
+            self.rejected.pop(f"odometry of {robot} faster than the limits", None)
+        if rebuilt_since < inf:
+            self._number_segments(trajectory)
+            for table in self.tables.values():
+                table.core.clear_segments(robot, rebuilt_since)
 
     def _note_change(self, robot: str, odometry: Sequence[Movement], rebuilt_since: float) -> float:
         """Reattach measurements to a robot's trajectory segments from ``rebuilt_since`` on, after new odometry.
@@ -405,12 +427,7 @@ class MeasurementStore:
         Returns the earliest time in seconds from which estimates may change.
         """
         trajectory = self.trajectories[robot]
-        if trajectory.jumps:
-            self.rejected[f"odometry of {robot} faster than the limits"] = trajectory.jumps
-        if rebuilt_since < inf:
-            self._number_segments(trajectory)
-            for table in self.tables.values():
-                table.core.clear_segments(robot, rebuilt_since)
+        self._reattach(robot, rebuilt_since)
         # Odometry changes the state just after its start, unless it begins a segment.
         start = min(map(_START, odometry)) + self.configuration.motion.lag
         return start if start in map(_BEGIN, trajectory.cores) else nextafter(start, inf)

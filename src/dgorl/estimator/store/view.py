@@ -24,6 +24,7 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import START_SIGMA, WORLD, Fix, RelativePose
 from dgorl.runtime.deferred import Deferring, changed
 from dgorl.se2 import Array
+from dgorl.sensing.height_offsets import offset_sigma
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
     from dgorl.estimator.store.beacons import Beacons
@@ -64,6 +65,15 @@ class MeasurementView(Deferring):
     def with_sensors(self, sensors: Sensors) -> MeasurementView:
         """Return a view of the same measurements under other sensor models."""
         return changed(self, sensors=sensors, configuration=sensors.applied_to(self.given))
+
+    def with_heights(self, now: float) -> frozenset[str]:
+        """Return the robots and tags that have reported a height by ``now`` seconds."""
+        return frozenset(name for name, own in self.heights.items() if own.began <= now)
+
+    def height_offset_sigma(self, name: str, now: float) -> float:
+        """Return the prior σ in meters of a height offset at ``now`` seconds, or 0 if it is not estimated."""
+        has_heights = name in self.heights and self.heights[name].began <= now
+        return offset_sigma(self.given, name, has_heights=has_heights)
 
     def leaving_out(self, rows: LeftOut) -> MeasurementView:
         """Return a view whose factor graphs omit these rows, instead of the present ones."""

@@ -81,6 +81,8 @@ class Circumstances(NamedTuple):
     wide_offsets: WideOffsets = WideOffsets()
     coarseness: float = 1.0
     """See ``find_coarseness``."""
+    with_heights: frozenset[str] = frozenset()
+    """The robots that have reported a height."""
 
 
 @dataclass(frozen=True)
@@ -165,8 +167,8 @@ class TeamPriors:
         """Return the priors of the height offsets of the members that are not exempt."""
         found = {}
         for owner in (*self.robots, *sorted(self.beacons)):
-            if sigma := offset_sigma(self.configuration, owner):
-                prior = Prior(sigma**2, drift=self.statistics.filter.height_walk**2)
+            if sigma := offset_sigma(self.configuration, owner, has_heights=owner in self.circumstances.with_heights):
+                prior = Prior(sigma**2)
                 found[Parameter(HEIGHT_OFFSET, (owner,))] = ModelPriors(None, (prior,) * len(self.probabilities))
         return found
 

@@ -53,6 +53,16 @@ def start_track(
     )
 
 
+def with_new_heights(view: MeasurementView, track: Track) -> Track:
+    """Return the track with a height offset for each robot that has reported its first height since it began."""
+    members = zip(track.component.segments, track.model.roles, strict=True) if view.heights else ()
+    if not any(role.height_offset < 0 < view.height_offset_sigma(key.robot, track.stamp) for key, role in members):
+        return track
+    unused = np.eye(3 * len(track.component.segments))  # Only new members would take a covariance from it.
+    renewed = start_track(view, replace(track.component, covariance=unused), track.stamp, track, track.stamp)
+    return replace(track, model=renewed.model, core=renewed.core)
+
+
 def _recall(view: MeasurementView, model: TrackerModel, core: _core.Tracker, stamp: float) -> _core.Tracker:
     """Give the new members of a track the calibration that an earlier one has learned."""
     estimates = [

@@ -178,6 +178,11 @@ class Inputs:
         history = self._histories.get(robot)
         return None if history is None else history.pose_at(stamp)
 
+    @property
+    def own_z(self) -> float | None:
+        """The newest z of this robot's odometry in meters, or None if it has no poses."""
+        return next((each.odometry.heights.z for each in list(self._sensors.values()) if each.odometry), None)
+
     def odometry_height(self, robot: str, stamp: float) -> float:
         """Return the z in meters that belongs to :meth:`odometry_pose`, or 0 if it is unknown."""
         history = self._histories.get(robot)

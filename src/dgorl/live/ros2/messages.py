@@ -16,6 +16,7 @@ from dgorl.io.text import printable
 from dgorl.live.telemetry.report import LATE_S, Move, OwnPose, Peer, Report, Upper, describe_lateness
 from dgorl.measurements import WORLD
 from dgorl.sensing.faults import FIX, SensorFault
+from dgorl.sensing.height_offsets import USUAL_SIGMA_M
 
 POSE = "geometry_msgs/msg/PoseWithCovarianceStamped"
 VELOCITY = "geometry_msgs/msg/TwistStamped"
@@ -45,6 +46,7 @@ ARROW, CUBE, CYLINDER, TEXT = 0, 1, 3, 9
 """The types of visualization_msgs/Marker."""
 DELETE_ALL = 3
 SIGMAS_FOR_95_PERCENT = sqrt(-2.0 * log(0.05))
+ODOMETRY_Z_SIGMA_M = 0.1
 ELLIPSE_THICKNESS_M, ARROW_LENGTH_M, TEXT_HEIGHT_M = 0.02, 0.5, 0.3
 MARKER_LIFETIME_S = 2.0
 """Markers expire, so that RViz does not keep showing the estimates of an agent that has stopped."""
@@ -90,9 +92,13 @@ def with_height(located: Message, known: Peer | OwnPose) -> Message:
     """Return a geometry_msgs/PoseWithCovariance with the z and the variance of a height, if that is known."""
     if not (isinstance(known.z, float) and isinstance(known.z_sigma, float)):
         return located
+    return _with_z(located, known.z, known.z_sigma)
+
+
+def _with_z(located: Message, z: float, sigma: float) -> Message:
     pose, covariance = located["pose"], list(located["covariance"])
-    covariance[14] = known.z_sigma**2
-    return {"pose": pose | {"position": pose["position"] | {"z": known.z}}, "covariance": covariance}
+    covariance[14] = sigma**2
+    return {"pose": pose | {"position": pose["position"] | {"z": z}}, "covariance": covariance}
 
 
 def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = SPATIAL_AXES) -> list[float]:
@@ -100,11 +106,15 @@ def with_unknown_axes(covariance: Sequence[float], axes: Collection[int] = SPATI
     return [UNKNOWN_VARIANCE if k % 7 == 0 and k // 7 in axes else value for k, value in enumerate(covariance)]
 
 
-def for_autopilot(message: Message) -> Message:
-    """Return a nav_msgs/Odometry in which an unknown z, roll or pitch has the variance 0.
+def for_autopilot(message: Message, odometry_z: float | None) -> Message:
+    """Return a nav_msgs/Odometry in which an unknown roll, pitch or rate has the variance 0.
 
-    ArduPilot adds up the variances of the three axes, so an unknown axis would make it discount the known ones.
+    ArduPilot adds up the variances of the three axes, so an unknown axis would make it discount the known ones. An
+    unknown height is therefore the ``odometry_z`` in meters, or else 0 with the prior σ of a level.
     """
+    if message["pose"]["covariance"][14] == UNKNOWN_VARIANCE:
+        height = (0.0, USUAL_SIGMA_M) if odometry_z is None else (odometry_z, ODOMETRY_Z_SIGMA_M)
+        message = message | {"pose": _with_z(message["pose"], *height)}
 
     def without_unknown_axes(part: Message) -> Message:
         covariance = list(part["covariance"])

@@ -10,10 +10,9 @@ from dgorl.errors import MeasurementError
 from dgorl.logs.bags.axes import named_convention
 from dgorl.logs.bags.mapping import BagMap, PoseSource
 from dgorl.logs.bags.pose_messages import PoseSample
-from dgorl.logs.bags.stamps import seconds
 from dgorl.logs.bags.trajectory import Geometry, Stamps, Trajectory, TrajectoryError
 from dgorl.logs.bags.transforms import TransformTree, is_base_frame
-from dgorl.logs.odometry_heights import HeightSampler
+from dgorl.logs.odometry_heights import HeightSampler, Position
 from dgorl.measurements import FramePose, Height, Movement
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
@@ -60,7 +59,7 @@ class LiveTrajectory:
 class LiveOdometry:
     """Produces a robot's odometry from its messages. ``skipped`` counts what is left out.
 
-    If it ``gives_heights``, it also produces heights from the z of the poses.
+    It also produces heights from the z of the poses, for which ``gives_heights`` is as ``heights_from_odometry``.
     """
 
     def __init__(
@@ -71,9 +70,9 @@ class LiveOdometry:
         tree: TransformTree,
         skipped: Counter[str],
         *,
-        gives_heights: bool = False,
+        gives_heights: bool | None = False,
     ) -> None:
-        self._heights = HeightSampler(robot) if gives_heights else None
+        self.heights = HeightSampler(robot, is_used=gives_heights)
         self._has_z = False
         self._trajectory = LiveTrajectory(bag_map, robot, source, tree)
         self._robot, self._skipped = robot, skipped
@@ -94,7 +93,9 @@ class LiveOdometry:
 
     @property
     def faults(self) -> list[SensorFault]:
-        """What the comparison of the twists with the poses has found."""
+        """What the z and the comparison of the twists with the poses have shown."""
+        if self.heights.fault is not None:
+            return [self.heights.fault]
         return [] if self._stream is None else self._stream[1].faults
 
     def add(self, sample: PoseSample, stamp_ns: int, *, has_jitter: bool) -> Iterator[Movement | Height]:
@@ -105,6 +106,10 @@ class LiveOdometry:
         if self._stream is None or self._stream[0] is not geometry:
             source = geometry.stream_source(self._robot, has_jitter=has_jitter)
             self._stream = geometry, OdometryStream(source, self._skipped)
+        positions = map(Position._make, geometry.positions(*ready).tolist())
+        heights = [height for position in positions for height in self.heights.sample(position)]
+        if self.heights.fault is not None:
+            return
         for planar in geometry.samples(*ready):
             self._newest = None if planar.pose is None else (planar.stamp, ready[1])
             try:
@@ -113,7 +118,5 @@ class LiveOdometry:
                     yield step
             except MeasurementError:
                 self._skipped["odometry with impossible values"] += 1
-        if self._heights is not None:
-            z = float(geometry.heights(ready[1])[-1])
-            self._has_z |= abs(z) > 0.0  # The odometry of wheels has none.
-            yield from self._heights.sample(seconds(stamp_ns), z) if self._has_z else ()
+        self._has_z |= bool(self.heights.z)  # The odometry of wheels has none.
+        yield from heights if self._has_z else ()

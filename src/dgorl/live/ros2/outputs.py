@@ -158,7 +158,7 @@ class Outputs:
         unknown = range(6) if settings.is_among_anchors else messages.SPATIAL_AXES
         odometry["twist"]["covariance"] = messages.with_unknown_axes(covariance, unknown)
         self._node.publish(self.prefix + "team_odometry", odometry)
-        self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry))
+        self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry, self._inputs.own_z))
 
     def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: Step | None) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""

@@ -152,8 +152,8 @@ class TopicSensor:
     Measurements that other robots made are left to their agents; ``other_robots`` collects their names. ``skipped``
     counts invalid input by reason. ``static_transforms`` gives the mountings of the sensors. ``antenna_frames`` maps
     the frames of the robot's radio messages to the time of the first. ``flight`` is given if lifts are detected. It
-    then receives the robot's poses and heights, and ``sway`` is what the last message has shown. With
-    ``has_odometry_heights``, the z of its odometry is its height.
+    then receives the robot's poses and heights, and ``sway`` is what the last message has shown.
+    ``has_odometry_heights`` is as the setting ``heights_from_odometry``.
     """
 
     def __init__(
@@ -167,7 +167,7 @@ class TopicSensor:
         static_transforms: TransformTree | None = None,
         flight: FlightCheck | None = None,
         *,
-        has_odometry_heights: bool = False,
+        has_odometry_heights: bool | None = False,
     ) -> None:
         self.sway = Sway.NONE
         self._flight = flight

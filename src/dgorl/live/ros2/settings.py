@@ -105,8 +105,8 @@ class BridgeSettings:
     """The radii and the limits. Only a localizer publishes the permit."""
     detects_lifts: bool = False
     """Whether the robot counts as carried while its IMU shows a sway."""
-    has_odometry_heights: bool = False
-    """Whether the z of the robot's odometry is its height."""
+    has_odometry_heights: bool | None = None
+    """Whether the z of the robot's odometry is its height. With None, it is if it shows a flight."""
     speed_limit_topic: str = NAV2_SPEED_LIMIT_TOPIC
     guard: GuardSettings | None = None
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
-from math import cos, isfinite, sin
+from math import cos, isfinite, nan, sin
 from operator import attrgetter
 from typing import Any, NamedTuple
 
@@ -29,7 +29,7 @@ class PoseSample(NamedTuple):
 
     ``stamp`` is in nanoseconds, and 0 if the message has none. ``pose`` is None if it is missing or invalid. ``twist``
     holds the linear and angular velocity in the child frame. ``variance`` is that of x. ``resets`` changes whenever
-    the source reports a discontinuity.
+    the source reports a discontinuity, and ``z_resets`` whenever it reports one of z. That is NaN if z is invalid.
     """
 
     stamp: int
@@ -39,6 +39,7 @@ class PoseSample(NamedTuple):
     twist: Sequence[float] | None = None
     variance: float = 0.0
     resets: int = 0
+    z_resets: float = 0.0
 
 
 PoseReader = Callable[[Any], Sequence[PoseSample]]
@@ -90,6 +91,7 @@ def pose_reader(definitions: Definitions, kind: str, path: str | None = None) ->
     twist_path = _find(definitions, kind, (_TWIST,))
     is_twist_only = path is None and twist_path is not None and _find(definitions, kind, _POSE_FIELDS) is None
     pose = (lambda _: None) if is_twist_only else spatial_pose_getter(definitions, kind, path)
+    z_of = (lambda _: 0.0) if is_twist_only else _z_getter(definitions, kind, path)
     twist = (
         None if twist_path is None else _getter(twist_path, *(f"{v}.{a}" for v in ("linear", "angular") for a in "xyz"))
     )
@@ -101,7 +103,9 @@ def pose_reader(definitions: Definitions, kind: str, path: str | None = None) ->
         frame = message.header.frame_id.lstrip("/") if has_frame else ""
         child = message.child_frame_id.lstrip("/") if has_child else frame if is_twist_only else ""
         variance = float(message.pose.covariance[0]) if has_variance else 0.0
-        return [PoseSample(stamp(message), frame, child, pose(message), twist(message) if twist else None, variance)]
+        z_resets = 0.0 if isfinite(z_of(message)) else nan
+        rates = twist(message) if twist else None
+        return [PoseSample(stamp(message), frame, child, pose(message), rates, variance, 0, z_resets)]
 
     return read
 
@@ -113,6 +117,22 @@ def spatial_pose_getter(
 
     Without ``path``, the outermost pose in the message is used. Raises FieldError if there is no such pose.
     """
+    path, kind = _find_pose(definitions, kind, path)
+    if kind == _POSE_2D:
+        planar = _getter(path, "x", "y", "theta")
+        return lambda message: _from_planar(*planar(message))
+    position, orientation = _POSE_FIELDS[kind]
+    get = _getter(path, *(f"{position}.{axis}" for axis in "xyz"), *(f"{orientation}.{axis}" for axis in "xyzw"))
+    return lambda message: _valid(*get(message))
+
+
+def _z_getter(definitions: Definitions, kind: str, path: str | None) -> Callable[[Any], float]:
+    path, kind = _find_pose(definitions, kind, path)
+    return (lambda _: 0.0) if kind == _POSE_2D else _getter(path, f"{_POSE_FIELDS[kind][0]}.z")
+
+
+def _find_pose(definitions: Definitions, kind: str, path: str | None) -> tuple[str, str]:
+    """Return the path and the type of a message's pose, which is the outermost one without ``path``."""
     if path is None and (path := _find(definitions, kind, _POSE_FIELDS)) is None:
         raise FieldError(f"{kind} contains no pose")
     for part in filter(None, path.split(".")):
@@ -122,12 +142,7 @@ def spatial_pose_getter(
         kind = content[1]
     if kind not in _POSE_FIELDS:
         raise FieldError(f"{kind} is not a pose; the pose types are {', '.join(_POSE_FIELDS)}")
-    if kind == _POSE_2D:
-        planar = _getter(path, "x", "y", "theta")
-        return lambda message: _from_planar(*planar(message))
-    position, orientation = _POSE_FIELDS[kind]
-    get = _getter(path, *(f"{position}.{axis}" for axis in "xyz"), *(f"{orientation}.{axis}" for axis in "xyzw"))
-    return lambda message: _valid(*get(message))
+    return path, kind
 
 
 def _px4_sample(message: Any, stamp: int) -> PoseSample:
@@ -136,14 +151,17 @@ def _px4_sample(message: Any, stamp: int) -> PoseSample:
     if hasattr(message, "q"):
         qw, qx, qy, qz = message.q.tolist()
         pose, resets = _valid(x, y, z, qx, qy, qz, qw), getattr(message, "reset_counter", 0)
+        z_resets = float(resets)
     else:
-        pose = _from_planar(x, y, message.heading) if message.xy_valid else None
+        z = z if getattr(message, "z_valid", True) else nan
+        pose = _from_planar(x, y, message.heading, z) if message.xy_valid else None
+        z_resets = float(getattr(message, "z_reset_counter", 0))
         resets = message.xy_reset_counter + message.heading_reset_counter
-    return PoseSample(stamp, "ned", "frd", pose, resets=resets)
+    return PoseSample(stamp, "ned", "frd", pose, resets=resets, z_resets=z_resets if isfinite(z) else nan)
 
 
-def _from_planar(x: float, y: float, yaw: float) -> SpatialPose | None:
-    return _valid(x, y, 0.0, 0.0, 0.0, sin(yaw / 2), cos(yaw / 2)) if isfinite(yaw) else None
+def _from_planar(x: float, y: float, yaw: float, z: float = 0.0) -> SpatialPose | None:
+    return _valid(x, y, z, 0.0, 0.0, sin(yaw / 2), cos(yaw / 2)) if isfinite(yaw) else None
 
 
 def _valid(x: float, y: float, z: float, *q: float) -> SpatialPose | None:

@@ -126,7 +126,7 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
         measurements += poses
         if name in fixes:
             measurements += fixes[name].fixes(odometry, configuration, poses)
-    measurements += _odometry_heights(measurements, robots, configuration, account)
+    measurements += _odometry_heights(bag, measurements, robots, configuration, account)
     first = first_odometry(measurements)
     if not first and not (_has_only_tags(bag_map) and measurements):
         raise LogError(bag.path, None, "the bag contains no valid odometry, so the robots' motion is unknown")
@@ -164,6 +164,7 @@ def _note_heights(measurements: Iterable[Measurement], robots: Mapping[str, Robo
 
 
 def _odometry_heights(
+    bag: Bag,
     measurements: Iterable[Measurement],
     robots: Mapping[str, RobotMotion],
     configuration: Configuration,
@@ -171,7 +172,8 @@ def _odometry_heights(
 ) -> list[Height]:
     """Return the heights from the z of the odometry, for the robots that have none among the measurements."""
     measured = {m.robot for m in measurements if isinstance(m, Height)}
-    heights, notes = choose_heights({name: robot.odometry_z for name, robot in robots.items()}, measured, configuration)
+    positions = {name: robot.positions for name, robot in robots.items()}
+    heights, notes = choose_heights(positions, measured, bag.path, is_used=configuration.heights_from_odometry)
     account.notes += notes
     return heights
 

@@ -81,8 +81,8 @@ class RobotMotion:
         self.flight = FlightCheck()
         self.sways: list[tuple[float, Sway]] = []
         """The times in seconds at which the IMU showed a sway, with its strength."""
-        self.odometry_z = np.zeros((0, 2))
-        """The timestamps in seconds and the z in meters of the poses that :meth:`odometry` has converted."""
+        self.positions = np.zeros((0, 6))
+        """The fields of a ``Position`` for each pose that :meth:`odometry` has converted."""
         self._trajectories: dict[str, Trajectory] = {}
         self._yaw_rates: list[YawRate] = []
         self._offset_ns = round(robot.time_offset * 1e9)
@@ -116,7 +116,7 @@ class RobotMotion:
             raise self._error("odometry", str(error)) from error
         self._account.notes += geometry.notes
         self._account.faults += faults
-        self.odometry_z = np.column_stack([times, geometry.heights(rows)])
+        self.positions = geometry.positions(stamps, rows)
         use = source.use if form is reading.form else str(form)
         self.robot = replace(self.robot, odometry=replace(geometry.source, use=use))
         if not steps:

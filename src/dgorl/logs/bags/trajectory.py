@@ -24,7 +24,7 @@ from dgorl.sensing.forms import Defect, Form
 from dgorl.sensing.steps import THINNED_S, Sample, Source
 
 _POSITION, _QUATERNION, _LINEAR, _ANGULAR = slice(0, 3), slice(3, 7), slice(7, 10), slice(10, 13)
-_VARIANCE, _RESETS, _COLUMNS = 13, 14, 15
+_VARIANCE, _RESETS, _Z_RESETS, _COLUMNS = 13, 14, 15, 16
 _NO_POSE, _NO_TWIST = (nan,) * 7, (nan,) * 6
 _ZIGZAG_M, _MOST_PUBLISHERS = 0.02, 8
 """Up to this many interleaved publishers are detected, if their poses differ by more than this many meters."""
@@ -67,7 +67,10 @@ class Geometry:
             at, rates = pose.tolist(), twist.tolist()
             is_posed, has_twist = at[0] == at[0], sum(map(abs, rates)) < 1e6
             yield Sample(
-                seconds(stamp), at if is_posed else None, rates if has_twist else None, *row[_VARIANCE:].tolist()
+                seconds(stamp),
+                at if is_posed else None,
+                rates if has_twist else None,
+                *row[_VARIANCE:_Z_RESETS].tolist(),
             )
 
     def base_poses(self, rows: Array) -> Array:
@@ -78,6 +81,12 @@ class Geometry:
     def heights(self, rows: Array) -> Array:
         """Return the heights (N,) of the reported frame above the plane of the poses, with NaN for invalid ones."""
         return np.asarray(rows[:, _POSITION] @ np.cross(self.projection.first, self.projection.second))
+
+    def positions(self, stamps: Stamps, rows: Array) -> Array:
+        """Return the fields of a ``Position`` (N, 6) for each row."""
+        planar = (rows[:, _POSITION] @ axis for axis in (self.projection.first, self.projection.second))
+        times = list(map(seconds, stamps.tolist()))
+        return np.column_stack([times, *planar, self.heights(rows), rows[:, [_VARIANCE, _Z_RESETS]]])
 
     def is_like(self, other: Geometry) -> bool:
         """Return whether two geometries give the same odometry for practical purposes."""
@@ -103,7 +112,8 @@ class Trajectory:
     def add(self, sample: PoseSample, stamp: int) -> None:
         """Store a sample with its timestamp in nanoseconds. Samples may come in any order."""
         self._stamps.append(stamp)
-        self._rows.extend((*(sample.pose or _NO_POSE), *(sample.twist or _NO_TWIST), sample.variance, sample.resets))
+        self._rows.extend((*(sample.pose or _NO_POSE), *(sample.twist or _NO_TWIST)))
+        self._rows.extend((sample.variance, sample.resets, sample.z_resets))
         if sample.pose is not None or not any(self.frames):
             self.frames = sample.frame, sample.child_frame
 

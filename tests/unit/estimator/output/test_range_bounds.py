@@ -55,7 +55,9 @@ def test_the_bounds_widen_with_the_travel_since_the_range_also_in_a_prediction()
 
 def test_the_bounds_are_horizontal_and_allow_for_the_antennas():
     heights = [Height("b", stamp, 7.0, 0.01) for stamp in (0.0, 3.0)]
-    peer = pair({3.0: 10.0}, more=heights, antennas={"b": (0.3, 0.4, 1.0)}).update(3.0)["b"]
+    peer = pair({3.0: 10.0}, more=heights, antennas={"b": (0.3, 0.4, 1.0)}, priors={"height_offset": 0}).update(3.0)[
+        "b"
+    ]
     expected = [((10.0 + sign * MARGIN) ** 2 - 8.0**2) ** 0.5 + sign * 0.5 for sign in (-1, 1)]
     assert peer.range_bounds == pytest.approx(expected)
 

@@ -341,7 +341,7 @@ def test_team_odometry_follows_the_predictions_and_never_goes_back_in_time(tmp_p
     assert known["twist"]["twist"]["linear"]["x"] == 0.4
 
 
-@pytest.mark.parametrize(("height", "variance"), [({}, 0.0), ({"z": 1.5, "z_sigma": 0.5}, 0.25)])
+@pytest.mark.parametrize(("height", "variance"), [({}, 1.5**2), ({"z": 1.5, "z_sigma": 0.5}, 0.25)])
 def test_an_autopilot_can_add_up_the_variances_of_all_axes(tmp_path: Path, height: dict, variance: float) -> None:
     node = FakeNode({})
     covariance = (0.01, 0.0, 0.0, 0.02, 0.0, 0.003)

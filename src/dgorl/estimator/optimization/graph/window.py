@@ -29,8 +29,9 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.standstill import MOTION, count_stationary_steps
 from dgorl.estimator.store.view import MeasurementView
+from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import has_height_offsets, offset_sigma
+from dgorl.sensing.height_offsets import has_height_offsets
 from dgorl.sensing.kinds import KINDS
 
 ANTENNAS = 256
@@ -144,14 +145,14 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
     configuration, sensors, keys = view.configuration, view.sensors, component.segments
     core, start = _core.Component(component.has_world, view.motion, _path_loss(view)), component.start
     has_antennas = configuration.antennas or configuration.devices  # A configured height offset raises the antenna.
-    has_offsets = has_height_offsets(configuration)
+    has_offsets = view.heights or has_height_offsets(configuration)
     for key in keys:
         robot = key.robot
         antennas = list(view.mounted(robot).values()) if has_antennas else []
         calibration, noise = sensors.calibration.of_odometry.get(robot), sensors.odometry_noise(robot)
         heights = view.heights[robot].since(start) if robot in view.heights else None
         (first, poses), odometry_faults = component.sequences[key], sensors.odometry_faults.get(robot, ())
-        offset = _find_height_offset(view, robot) if has_offsets else (0.0, 0.0)
+        offset = _find_height_offset(view, robot, component.sequences[key].last) if has_offsets else (0.0, 0.0)
         core.add_member(
             view.core_of(key), first, poses, key.beacon, calibration, noise, antennas, heights, odometry_faults, *offset
         )
@@ -177,11 +178,11 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
     return core
 
 
-def _find_height_offset(view: MeasurementView, robot: str) -> tuple[float, float]:
-    """Return the tracker's estimate of a height offset in meters, or else zero and its variance in a graph."""
+def _find_height_offset(view: MeasurementView, robot: str, last: int) -> tuple[float, float]:
+    """Return the tracked height offset in meters, or else zero and its variance up to the keyframe ``last``."""
     if estimate := view.sensors.calibration.value(HEIGHT_OFFSET, robot):
         return estimate, 0.0
-    return 0.0, (GRAPH.unknown_height_share * offset_sigma(view.configuration, robot)) ** 2
+    return 0.0, (GRAPH.unknown_height_share * view.height_offset_sigma(robot, last / KEYFRAMES_PER_SECOND)) ** 2
 
 
 def window_of(view: MeasurementView, component: Component, core: _core.Window, pin: int | None = None) -> Window:
@@ -212,8 +213,9 @@ def window_of(view: MeasurementView, component: Component, core: _core.Window, p
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
     pivots = _find_pivots(view, layout) if configuration.antennas else {}
-    names = (key.robot for key in layout) if has_height_offsets(configuration) else ()
-    with_offsets = frozenset(name for name in names if offset_sigma(configuration, name))
+    keys = layout if view.heights or has_height_offsets(configuration) else ()
+    ends = ((key.robot, component.sequences[key].last / KEYFRAMES_PER_SECOND) for key in keys)
+    with_offsets = frozenset(name for name, end in ends if view.height_offset_sigma(name, end))
     window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed, pivots, with_offsets)
     priors = tuple(_dense(each, window) for each in component.priors)
     return replace(window, problem=replace(problem, priors=priors))

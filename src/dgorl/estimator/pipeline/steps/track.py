@@ -15,6 +15,7 @@ from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.start import with_new_heights
 from dgorl.estimator.tracking.tags import find_tagged_robots, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.estimator.world.fixes.outcome import FixOutcome
@@ -68,7 +69,7 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         previous,
         stamp=step.now,
         formation=formation,
-        tracks=tuple(filter(None, tracks)),
+        tracks=tuple(with_new_heights(step.view, track) for track in tracks if track),
         hypothesis_sets=tuple(each for each in previous.hypothesis_sets if restarted.isdisjoint(each.segments)),
         robots=previous.robots.among(step.segments),
         jumps=add_tag_jumps(jumps, [*followed.runs, *followed.alone], step.view.given),

@@ -1,0 +1,66 @@
+"""The store treats a height as odometry, and a robot with heights as a drone."""
+
+import numpy as np
+import pytest
+
+from dgorl import Configuration, Displacement, Height
+from dgorl.estimator.store.heights import Heights
+from dgorl.estimator.store.store import MeasurementStore
+
+STAMPS = np.arange(1, 300) / 10
+CLIMB = 2.0 + 0.2 * STAMPS
+
+
+def stored(z, stamps=STAMPS):
+    heights = Heights("r1", removes_steps=True)
+    heights.add([Height("r1", *row) for row in zip(stamps.tolist(), z.tolist(), strict=True)])
+    return heights.since(-np.inf)[:, 1]
+
+
+@pytest.mark.parametrize("error", [3.0 * (STAMPS > 10), -1.5 * (STAMPS > 10), 5.0 * (STAMPS == 10)])
+def test_a_step_that_no_drone_can_fly_is_removed(error):
+    np.testing.assert_allclose(stored(CLIMB + error), CLIMB, atol=0.05)
+
+
+def test_a_restart_after_a_gap_is_removed():
+    kept = (STAMPS < 10) | (STAMPS > 13)
+    z = np.where(STAMPS > 13, 0.0, 4.0)
+    np.testing.assert_array_equal(stored(z[kept], STAMPS[kept]), 4.0)
+
+
+@pytest.mark.parametrize("every", [1, 3, 10])
+def test_a_free_fall_is_no_step(every):
+    z = (200.0 - 4.9 * np.clip(STAMPS - 10, 0, 5) ** 2)[::every]
+    np.testing.assert_array_equal(stored(z, STAMPS[::every]), z)
+
+
+def test_steps_depend_neither_on_the_order_of_arrival_nor_on_forgetting():
+    z = CLIMB + 3.0 * (STAMPS > 10) - 2.0 * (STAMPS > 20.5)
+    heights = Heights("r1", removes_steps=True)
+    for part in (np.flatnonzero(STAMPS <= 20), np.flatnonzero(STAMPS > 20)):
+        for k in np.random.default_rng(0).permutation(part):
+            heights.add([Height("r1", float(STAMPS[k]), float(z[k]))])
+        heights.forget(19.0)
+    rows = heights.since(20.0)
+    np.testing.assert_array_equal(rows[:, 1], stored(z)[-len(rows) :])
+
+
+def segment_ends(speeds, *, flies, is_late=False):
+    store = MeasurementStore(Configuration())
+    store.extend(Displacement("r1", k / 10, (k + 1) / 10, speed / 10, 0.0, 0.0) for k, speed in enumerate(speeds))
+    if is_late:
+        store.accept(9.0, checkpoint_due=True)
+    store.extend([Height("r1", 0.0, 20.0)] if flies else [])
+    store.accept(9.0, checkpoint_due=True)
+    return [round(each.end, 6) for each in store.trajectories["r1"].segments]
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_a_drone_may_exceed_the_speed_limit_if_it_gets_there_gradually(is_late):
+    speeds = np.linspace(0.0, 19.0, 80)
+    assert segment_ends(speeds, flies=True, is_late=is_late) == [8.0]
+    assert segment_ends(speeds, flies=False)[-1] < 3.0
+
+
+def test_a_drone_still_has_jumps():
+    assert len(segment_ends([0.5] * 40 + [30.0] + [0.5] * 39, flies=True)) == 2
