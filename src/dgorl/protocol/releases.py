@@ -146,7 +146,8 @@ def is_newer_than_0_11(settings: Settings) -> bool:
     """Return whether version 0.11.0 would reject nested settings, so that a file with them needs a later format."""
     has_device = any(key.startswith("height_") for own in settings.get("devices", {}).values() for key in own)
     has_prior = "height_offset" in (settings.get("priors") or ())
-    return has_device or has_prior or any(name in settings for name in INPUT_SETTINGS)
+    has_radius = "radius" in (settings.get("maneuvers") or ())
+    return has_device or has_prior or has_radius or any(name in settings for name in INPUT_SETTINGS)
 
 
 def unknown_to_earlier_releases(settings: Settings) -> list[str]:
