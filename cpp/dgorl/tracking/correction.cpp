@@ -317,9 +317,10 @@ class Correction {
     const Expectation& e = parent.expected;
     const double unit = std::sqrt(noise(h, false) + slow_variance(*mixture_.model, h, z_.source) +
                                   z_.added_variance + stateless_nlos_bias());
+    parent.unit = std::copysign(unit, e.per_metre);
+    if (mixture_.is_replica) return;  // Only the track blames members.
     const double onsets = change_rate(*mixture_.model, belief, false);
     const double blocked = std::min(onsets / (onsets + change_rate(*mixture_.model, belief, true)), 0.5);
-    parent.unit = std::copysign(unit, e.per_metre);
     h.links[number_].test.observe(
         {z_.stamp, e.residual / parent.unit, (parent.of_poses + e.second_order) / square(unit),
          e.per_metre / parent.unit, model_.can_be_blocked ? blocked : 0.0, z_.radio_log_odds,
@@ -454,7 +455,7 @@ class Correction {
     const double clipping = statistics_.clipping_sigmas;
     belief.count += 1.0;
     belief.variances += square(z_.sigma);
-    leave_out(h, z_, b.is_blocked || b.kind == Branch::kOutlier);
+    if (!mixture_.is_replica) leave_out(h, z_, b.is_blocked || b.kind == Branch::kOutlier);
     if (b.kind == Branch::kOutlier) {
       // Outliers of random sign add their variance, so that only a lasting error counts as a misfit.
       belief.outliers += 1.0;
@@ -483,7 +484,7 @@ class Correction {
     KalmanUpdate u = state_ == kNoState ? prepare_stateless_update(h, b) : prepare_plain_update(h, b);
     u.variance += heavy_tail_variance(b, u);
     u.variance += shared_second_order(h, b);
-    inform_fault_test(h, b, u);
+    if (!mixture_.is_replica) inform_fault_test(h, b, u);
     apply(mixture_, h, u.cross, u.innovation, u.variance);
     if (obstacles_.may_pass_for_offset) hold_range_calibration(h, u);
     if (hides_rotation(h)) hold_rotation(h, u);

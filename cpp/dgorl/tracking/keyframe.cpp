@@ -80,7 +80,7 @@ bool has_room_for_odometry_faults(const Mixture& mixture) {
 // worst.
 std::vector<char> find_endangered(const Mixture& mixture, const Span& span) {
   std::vector<char> out(mixture.size(), has_room_for_odometry_faults(mixture));
-  if (out.front()) return out;
+  if (out.front() || mixture.is_replica) return out;
   const std::vector<Blame> blames = blame(mixture, mixture.best(), span.is_aside, span.from);
   const auto worst = std::max_element(blames.begin(), blames.end(),
                                       [](const Blame& a, const Blame& b) { return a.evidence < b.evidence; });
@@ -151,12 +151,11 @@ void begin_span(Mixture& mixture, const Mixture& leader, const Component& compon
       try_odometry_faults(mixture, k, twist);
   }
   const bool is_driving = *std::max_element(speeds.begin(), speeds.end()) > 0.0;
-  const bool questions_noise = is_driving && !mixture.is_replica;
-  if (questions_noise && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
-  if (questions_noise && phase == 1 && evidence.has_shadowing && mixture.model->learns)
+  if (is_driving && phase % (kTrialPeriod / 2) == 0) try_other_levels(mixture, phase > 0);
+  if (is_driving && phase == 1 && evidence.has_shadowing && mixture.model->learns)
     try_other_shadowing(mixture);
   if (is_turning) try_other_team_models(mixture);
-  if (questions_noise && phase == 4 && evidence.has_heights && mixture.model->learns)
+  if (is_driving && phase == 4 && evidence.has_heights && mixture.model->learns)
     try_other_height_drift(mixture);
   for (std::size_t k = 0; k < component.sources.size(); ++k) {
     if (component.sources[k].type != FactorType::kRange) continue;

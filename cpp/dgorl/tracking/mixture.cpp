@@ -14,7 +14,7 @@ struct Budget {
   int robots;
   std::size_t of_track, of_replica;
 };
-constexpr Budget kBudgets[] = {{3, 32, 4}, {4, 24, 4}, {6, 16, 4}, {8, 8, 2}, {12, 4, 2}, {INT_MAX, 2, 1}};
+constexpr Budget kBudgets[] = {{3, 32, 4}, {4, 24, 6}, {6, 16, 6}, {8, 8, 4}, {12, 4, 2}, {INT_MAX, 2, 1}};
 // In a larger team, and beyond this number of links, a link's error is estimated apart from the poses.
 constexpr int kMaxRobotsWithLinkStates = 12, kMaxLinkStates = 72;
 // Among more pairs, the offsets of clear links average out, and their states would be costly.

@@ -191,7 +191,7 @@ Poses pool_moments(const std::vector<Poses>& parts, const Pool& pool) {
     totals.push_back(std::accumulate(shares.begin(), shares.end(), 0.0));
     for (double& share : shares) share /= totals.back();
     mixtures.push_back(mix(&parts[first], shares));
-    mixtures.back().covariance = mixtures.front().covariance;
+    if (first > 0) mixtures.back().covariance += mixtures.front().covariance - parts[first].covariance;
   }
   return mix(mixtures.data(), totals);
 }

@@ -41,8 +41,8 @@ std::vector<Poses> poses_at(const Pool& pool, const Component& component, double
 // Returns the moments of some poses with these shares.
 Poses mix(const Poses* parts, const std::vector<double>& shares);
 
-// Returns the published moments of a pool. Each replica counts with its mean and the track's covariance, so
-// it never dilutes the track's own doubts.
+// Returns the published moments of a pool. Each replica has the spread of its own hypotheses on top of the
+// track's covariance, so it never dilutes the track's own doubts.
 Poses pool_moments(const std::vector<Poses>& parts, const Pool& pool);
 
 // Groups the poses of a pool's hypotheses into distinct modes, each with its share. Returns none if all

@@ -3,7 +3,7 @@
 // A mixture that has dropped the right hypothesis knows nothing of it. Mixtures that have seen different
 // measurements make different mistakes, so their disagreement shows it. Two replicas therefore take turns on
 // each link, and get all odometry, fixes and relative poses. They decide nothing, and only enter the
-// published poses. They keep few hypotheses, because they only need to err differently.
+// published poses. They try no lasting choices, and spend their small budget on links and poses.
 #pragma once
 
 #include "dgorl/tracking/correction.hpp"
@@ -30,8 +30,11 @@ void begin_span(Replicas& replicas, const Mixture& track, const Component& compo
 Verdict correct(Mixture& track, Replicas& replicas, const Observation& observation, const Span& span,
                 bool is_used);
 
-// Replaces each replica by a copy of the track if the measurements refute it, or if the two disagree about an
-// odometry fault. Call it after each span.
+// Corrects a track and its replicas with a fix.
+LinkInnovation correct(Mixture& track, Replicas& replicas, const FixObservation& z, bool is_used);
+
+// Replaces each replica by a copy of the track if the measurements refute it, or if the track has settled on
+// other lasting choices. Call it after each span.
 void renew_refuted(Replicas& replicas, const Mixture& track);
 
 // Returns the hypotheses of a track and of its replicas. A replica that fits has the same share as its track.

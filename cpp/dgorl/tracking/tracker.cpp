@@ -140,9 +140,8 @@ void correct_by_poses(Track& track, const std::vector<FixObservation>& fixes,
                       const std::vector<PoseObservation>& poses) {
   for (const FixObservation& z : fixes) {
     const bool is_used = !track.aside[z.fix.member].holds_at(z.fix.stamp);
-    const LinkInnovation found = correct(track.mixture, z, is_used);
+    const LinkInnovation found = correct(track.mixture, track.replicas, z, is_used);
     trace_world_pose(track, TracedMeasurement::kFix, z.fix.member, z.fix.stamp, found);
-    for (Replica& replica : track.replicas) correct(replica.mixture, z, is_used);
   }
   for (const PoseObservation& z : poses) {
     const bool is_used = track.uses(z.link.a, z.link.b, z.link.stamp_b);
@@ -182,7 +181,7 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
     const std::vector<FixObservation> fixes = reader.fixes(mixture, from, track.stamp);
     const std::vector<PoseObservation> poses = reader.poses(mixture, from, track.stamp);
     const std::vector<Observation> scalars = reader.take_reached(mixture, waiting, track.stamp);
-    // A step without measurements continues, which saves passes over the covariances.
+    // A replica's step continues until a measurement, which saves passes over its covariances.
     const bool ends = track.stamp == to || !fixes.empty() || !poses.empty() || !scalars.empty();
     for (Replica& replica : track.replicas)
       if (ends) move_members(replica.mixture, component, track.stamp, nullptr);
@@ -195,7 +194,9 @@ bool advance(Track& track, const Component& component, const Reader& reader, dou
       if (scores) scores->push_back(score_of(mixture, z, verdict));
     }
     for (const int k : arrived) match_with_map(track, k);
-    if (ends) track.for_each_mixture([](Mixture& each) { each.end_step(); });
+    mixture.end_step();
+    for (Replica& replica : track.replicas)
+      if (ends) replica.mixture.end_step();
     if (!mixture.is_coasting) follow_tags(track, component, reader, from);
     extend_paths(mixture, arrived);
   }

@@ -115,6 +115,7 @@ void mark_offsets_widened(Mixture& mixture) {
 }
 
 Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
+  if (mixture.is_replica) return nullptr;
   // Commands stay commands, so a trial that leaves their odometry model must also overcome that evidence.
   cost +=
       std::max(command_evidence(mixture, mixture.best().choices) - command_evidence(mixture, choices), 0.0);
@@ -122,7 +123,7 @@ Hypothesis* begin_trial(Mixture& mixture, const Choices& choices, double cost) {
   const auto is_under_way = [&](const Hypothesis& h) {
     return h.choices == choices && h.weight >= weight - 1e-9;
   };
-  if (cost >= mixture.pruning || mixture.budget() == 1 ||
+  if (cost >= mixture.pruning ||
       std::any_of(mixture.hypotheses.begin(), mixture.hypotheses.end(), is_under_way))
     return nullptr;
   Hypothesis& trial = mixture.hypotheses.emplace_back(Hypothesis(mixture.best()));

@@ -201,4 +201,4 @@ def test_the_tracked_distance_to_a_peer_counts_with_its_uncertainty():
     assert estimated + 0.05 < distance < estimated + 1.5
     seen = track.run(view, (), checkpoint.stamp).state(view).relative(r1)[r2]
     (xx, _, _), (_, yy, _), _ = seen.covariance
-    assert distance == pytest.approx(estimated + (xx + yy) ** 0.5, abs=1e-3)
+    assert distance == pytest.approx(dist(seen.pose[:2], (0, 0)) + (xx + yy) ** 0.5, abs=1e-3)
