@@ -119,7 +119,9 @@ LinkInnovation correct(Mixture& track, Replicas& replicas, const FixObservation&
   for (Replica& replica : replicas) {
     const LinkInnovation own = correct(replica.mixture, z, is_used);
     if (found.use == LinkUse::kClear) add_loss(replica, loss_between(track, found, own));
-    if (found.use != own.use) replica.misfit = INFINITY;  // Only the track decides which source is wrong.
+    // Only the track decides whether a source is wrong, and how wrong.
+    const bool is_degraded = track.members[z.fix.member].fix_sources[z.fix.has_heading].is_degraded();
+    if (found.use != own.use || is_degraded) replica.misfit = INFINITY;
   }
   return found;
 }
