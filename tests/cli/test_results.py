@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+import dgorl
 from dgorl.cli import session
 from dgorl.cli.main import main
 from dgorl.io.output_files import MANIFEST, STAGING_PREFIX
@@ -209,7 +210,8 @@ def test_heights_are_empty_for_a_peer_that_reports_none(workdir: Path) -> None:
         assert header.endswith(f",var_tangent_tt,z,z_sigma,vx,vy,omega,reason_code,jumps,measurement_age,{polar}")
         last = dict(zip(header.split(","), rows[-1].split(","), strict=True))
         z, sigma = last["z"], last["z_sigma"]
-        assert (0.5 < float(z) < 4.5 and float(sigma) > 0.1) if is_drone else (z, sigma) == ("", "")
+        true_z = dgorl.open("log").true_heights[peer][-1, 1]
+        assert abs(float(z) - true_z) < 2 * float(sigma) < 3.0 if is_drone else (z, sigma) == ("", "")
 
 
 def test_one_bag_per_robot_is_run_as_one_log(workdir: Path) -> None:

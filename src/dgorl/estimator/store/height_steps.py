@@ -29,7 +29,7 @@ def find_steps(rows: Array) -> Array:
     usual = np.sort(earlier, axis=1)[:, -3]  # The two largest may be the flanks of a spike.
     continued = np.minimum(np.abs(changes - np.roll(changes, 1)), np.abs(changes))  # A fall goes on.
     noise = _NOISE_SIGMAS * np.hypot(sigma, np.roll(sigma, 1))
-    flown = _SUDDEN_CLIMB_M_S * intervals + _ACCELERATION_M_S2 * intervals**2 / 2
+    flown = _SUDDEN_CLIMB_M_S * intervals + _ACCELERATION_M_S2 * intervals**2
     is_impossible = continued > noise + _USUAL_FACTOR * usual + flown
     follows_gap = intervals > np.maximum(_core.SHORTEST_HEIGHT_GAP_S, _core.HEIGHT_GAP_FACTOR * np.roll(intervals, 1))
     has_restarted = follows_gap & (np.abs(z) < _RESTART_SHARE * np.abs(changes))
