@@ -33,6 +33,8 @@ void age_height_offsets(Mixture& mixture, const Component& component, double fro
 }
 
 void try_other_height_drift(Mixture& mixture) {
+  // In level flight, a faster drift would let an offset pass to its mirror image and back.
+  if (mixture.mirror.is_folded && !mixture.best().choices.has_fast_height_drift) return;
   const FilterStatistics& statistics = mixture.model->statistics;
   Choices choices = mixture.best().choices;
   choices.has_fast_height_drift = !choices.has_fast_height_drift;

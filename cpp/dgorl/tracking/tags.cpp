@@ -15,8 +15,9 @@ class SensorLocator {
   explicit SensorLocator(Pool pool)
       : pool_(std::move(pool)), members_(pool_.leader()), doubts_(members_.size()) {}
 
-  // Also removes the errors that the members' calibration explains.
-  Sighting locate(Sighting sighting);
+  // Also removes the errors that the members' calibration explains. `sighted` is the member that is followed
+  // as a tag, or -1.
+  Sighting locate(Sighting sighting, int sighted);
 
  private:
   struct Doubt {
@@ -28,7 +29,7 @@ class SensorLocator {
   std::vector<Doubt> doubts_;
 };
 
-Sighting SensorLocator::locate(Sighting out) {
+Sighting SensorLocator::locate(Sighting out, int sighted) {
   const Observation& z = out.z;
   const Hypothesis& best = members_.best();
   const Gaussian& g = best.gaussian;
@@ -74,11 +75,13 @@ Sighting SensorLocator::locate(Sighting out) {
                           g.variance(LinearForm().add(members_.state_of(offset), 1.0).add(common, 1.0));
   }
   out.z.value *= std::exp(g.value(members_.state_of(source.gain)));
-  if (const int state = members_.state_of(members_.members[member].height_offset);
-      state != kNoState && z.has_heights) {
-    out.z.height += g[state];
+  if (z.has_heights && !members_.height_states.empty()) {
+    LinearForm rise;
+    rise.add(members_.state_of(members_.members[member].height_offset), 1.0);
+    if (sighted >= 0) rise.add(members_.state_of(members_.members[sighted].height_offset), -1.0);
+    out.z.height += g.value(rise);
     const double slope = std::min(std::abs(out.z.height / out.z.value), 1.0);
-    out.z.added_slow_variance += square(slope) * g.covariance(state, state);
+    out.z.added_slow_variance += square(slope) * g.variance(rise);
   }
   // The antennas of one robot share the error of its position, so that does not blur their direction.
   out.z.added_slow_variance +=
@@ -147,7 +150,8 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
     if (each.z.stamp <= used_after[each.radio]) continue;
     if (is_member && track.aside[each.member].holds_at(each.z.stamp)) continue;
     Tag& tag = tag_of[each.radio] < 0 ? add_tag(each.radio, from) : track.tags[tag_of[each.radio]];
-    tag.observe(locator.locate(each), !is_member || mixture.members[each.member].is_beacon);
+    tag.observe(locator.locate(each, radios[each.radio].member),
+                !is_member || mixture.members[each.member].is_beacon);
   }
 }
 

@@ -197,6 +197,15 @@ def test_a_faulty_height_stays_within_its_bounds(error):
 
 
 @pytest.mark.long
+def test_a_drone_whose_odometry_pauses_keeps_its_offset_as_a_tag():
+    log = climbing_team()
+    kept = (m for m in log.measurements if not (m.robot == "r2" and getattr(m, "start", 0.0) > 60.0))
+    ticks = [tick for tick in replay(replace(log, measurements=tuple(kept)), {}) if 60.0 < tick.stamp < 68.0]
+    assert any(tick.estimates["r1"]["r2"].status is Status.POSITION for tick in ticks)
+    assert score(log, ticks)["position_rmse_m"] < 0.5
+
+
+@pytest.mark.long
 def test_a_drone_gets_its_offset_when_it_reports_its_first_height():
     log = spoil_heights(climbing_team(), "r2", lambda t: np.nan if t < 2.0 else 0.0)
     last = replay(log, {})[-1].estimates["r1"]

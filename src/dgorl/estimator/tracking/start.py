@@ -55,8 +55,9 @@ def start_track(
 
 def with_new_heights(view: MeasurementView, track: Track) -> Track:
     """Return the track with a height offset for each robot that has reported its first height since it began."""
-    members = zip(track.component.segments, track.model.roles, strict=True) if view.heights else ()
-    if not any(role.height_offset < 0 < view.height_offset_sigma(key.robot, track.stamp) for key, role in members):
+    names = (key.robot for key in track.component.segments) if view.heights else ()
+    without = (name for name in names if Parameter(HEIGHT_OFFSET, (name,)) not in track.model.priors)
+    if not any(view.height_offset_sigma(name, track.stamp) for name in without):
         return track
     unused = np.eye(3 * len(track.component.segments))  # Only new members would take a covariance from it.
     renewed = start_track(view, replace(track.component, covariance=unused), track.stamp, track, track.stamp)
