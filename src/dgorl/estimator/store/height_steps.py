@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 
 from dgorl import _core
 from dgorl.se2 import Array
@@ -11,6 +10,8 @@ from dgorl.se2 import Array
 CONTEXT = 11
 """This many earlier rows decide whether a row follows a step."""
 
+_LEAST_ROWS = 4
+"""Fewer rows show nothing usual, and their source may still be starting."""
 _NOISE_SIGMAS = 5.0
 _USUAL_FACTOR = 4.0
 """A change can be this many times the usual one, whether that is a climb or noise that the source has not stated."""
@@ -20,18 +21,29 @@ _RESTART_SHARE = 0.15
 """After a gap, a height that has fallen to this share of the change is that of a source that has restarted."""
 
 
-def find_steps(rows: Array) -> Array:
-    """Return the step (N,) in meters that precedes each row (N, 3) of timestamp, height and σ, or 0 if none does."""
+def find_shifts(rows: Array, known: Array) -> Array:
+    """Return the sum of the steps (N,) in meters up to each row (N, 3) of timestamp, height and σ.
+
+    ``known`` holds these sums for the first rows, which stay as they are.
+    """
     stamps, z, sigma = rows.T
+    shifts = np.concatenate([known, np.full(len(rows) - len(known), known[-1] if len(known) else 0.0)])
     changes = np.diff(z, prepend=z[0])
     intervals = np.diff(stamps, prepend=-np.inf)
-    earlier = sliding_window_view(np.pad(np.abs(changes), (CONTEXT - 1, 0)), CONTEXT - 1)[:-1]
-    usual = np.sort(earlier, axis=1)[:, -3]  # The two largest may be the flanks of a spike.
-    continued = np.minimum(np.abs(changes - np.roll(changes, 1)), np.abs(changes))  # A fall goes on.
     noise = _NOISE_SIGMAS * np.hypot(sigma, np.roll(sigma, 1))
-    flown = _SUDDEN_CLIMB_M_S * intervals + _ACCELERATION_M_S2 * intervals**2
-    is_impossible = continued > noise + _USUAL_FACTOR * usual + flown
+    possible = noise + _SUDDEN_CLIMB_M_S * intervals + _ACCELERATION_M_S2 * intervals**2
     follows_gap = intervals > np.maximum(_core.SHORTEST_HEIGHT_GAP_S, _core.HEIGHT_GAP_FACTOR * np.roll(intervals, 1))
     has_restarted = follows_gap & (np.abs(z) < _RESTART_SHARE * np.abs(changes))
-    is_judged = np.arange(len(rows)) > 3  # The first rows show nothing usual, and a source may still be starting.
-    return np.where(is_judged & (is_impossible | has_restarted), changes, 0.0)
+    for k in np.flatnonzero(has_restarted | (np.abs(changes) > possible)).tolist():
+        if k < max(len(known), _LEAST_ROWS):
+            continue
+        earlier = slice(max(k - CONTEXT, 0), k)
+        flown = np.diff(z[earlier] - shifts[earlier])
+        unexpected = min(abs(changes[k]), abs(changes[k] - flown[-1]))  # A fall goes on.
+        if has_restarted[k] or unexpected > possible[k] + _USUAL_FACTOR * np.quantile(np.abs(flown), 0.75):
+            shifted = shifts[k - 1] + changes[k]
+            # The end of a spike restores the earlier shift exactly, or the noise of all spikes would add up.
+            nearest = min(shifts[earlier], key=lambda each: abs(each - shifted))
+            is_return = nearest != shifts[k - 1] and abs(nearest - shifted) < min(possible[k], abs(changes[k]) / 2)
+            shifts[k:] = nearest if is_return else shifted
+    return shifts

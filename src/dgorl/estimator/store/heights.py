@@ -8,7 +8,7 @@ from math import inf
 import numpy as np
 
 from dgorl import _core
-from dgorl.estimator.store.height_steps import CONTEXT, find_steps
+from dgorl.estimator.store.height_steps import CONTEXT, find_shifts
 from dgorl.estimator.store.selection import UNREPORTED, second, select_excess
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import Height, Measurement
@@ -56,11 +56,11 @@ class Heights:
 
     def _renew_shifts(self, first: int) -> None:
         """Sum the steps again from the row ``first`` on."""
-        steps = np.zeros(len(self._rows) - first)
+        context = max(first - CONTEXT, 0)
+        renewed = np.zeros(len(self._rows) - context)
         if self._removes_steps:
-            steps = find_steps(self._rows[max(first - CONTEXT, 0) :])[-len(steps) :]
-        steps[0] += self._shifts[first - 1] if first else 0.0
-        self._shifts = np.concatenate([self._shifts[:first], np.cumsum(steps)])
+            renewed = find_shifts(self._rows[context:], self._shifts[context:first])
+        self._shifts = np.concatenate([self._shifts[:context], renewed])
 
     def at(self, stamps: Array, until: float) -> tuple[Array, Array]:
         """Return the heights (M,) at these timestamps and their variances, from the measurements up to ``until``.

@@ -22,6 +22,13 @@ def test_a_step_that_no_drone_can_fly_is_removed(error):
     np.testing.assert_allclose(stored(CLIMB + error), CLIMB, atol=0.05)
 
 
+def test_many_spikes_leave_no_lasting_error():
+    random = np.random.default_rng(0)
+    noisy = CLIMB + random.normal(0.0, 0.05, len(STAMPS))
+    spikes = 8.0 * (random.random(len(STAMPS)) < 0.1) * (STAMPS > 1)
+    np.testing.assert_allclose(stored(noisy + spikes), CLIMB, atol=0.3)
+
+
 def test_a_restart_after_a_gap_is_removed():
     kept = (STAMPS < 10) | (STAMPS > 13)
     z = np.where(STAMPS > 13, 0.0, 4.0)
