@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from math import dist, floor, hypot, inf, isfinite
 from pathlib import Path
-from statistics import fmean
+from statistics import fmean, median
 from typing import NamedTuple
 
 import numpy as np
@@ -29,7 +30,14 @@ _PERIOD_S = 0.1
 _AVERAGED = 10
 """The mean of this many samples shows a climb, so that noise does not."""
 _ALOFT_M = 1.0
-"""A z that is farther from zero, and not constant, is that of a drone whose take-off was not recorded."""
+"""A z that begins farther from zero, and not constant, is that of a drone whose take-off was not recorded."""
+_DRIFT = 0.08
+"""The z of a ground robot's visual odometry can drift by this share of its path."""
+_CONFIRMING_S = 5.0
+"""A small climb shows a flight if no jump follows within this time."""
+_JUMP_FACTOR = 5.0
+_LEAST_JUMP_M = 0.1
+"""It also jumps. Such a change exceeds this many times the usual one, by this much."""
 _SUNK_M = 0.8
 _STEEPEST_RAMP = 0.3
 """A robot that first sinks this far, and more steeply than on this slope, has taken off with a z that points down."""
@@ -37,9 +45,10 @@ _RESTART_SHARE = 0.25
 """Odometry has restarted if it lands within this share of a jump from its origin."""
 _POINTS_DOWN = "sinks below its start as soon as it moves, so its z probably points down, as in NED"
 _TURN_UP = (
-    "name the columns of a table `north`, `east` and `down`, or set `axes: frd` in a topic map; "
-    "if the z does point up, set `heights_from_odometry: true`"
+    "name the columns of a table `north`, `east` and `down`, or set `axes: frd` in a topic map. "
+    "If the z does point up, set `heights_from_odometry: true` for a drone, or `false` for a ground robot"
 )
+_IF_GROUNDED = "If that is only the drift of robots on one floor, set `heights_from_odometry: false`."
 _Z = Layout("z", (Column("z", "*position.z pos_z position_z tz", units=LENGTH),))
 
 
@@ -67,6 +76,8 @@ class FlightWatch:
 
     def __init__(self) -> None:
         self.flies = False
+        self.climbed_at = inf
+        """The time in seconds of a climb that no jump has undone."""
         self.sunk_at = inf
         """The time in seconds at which it sank too steeply for a ramp, without having risen before."""
         self._recent: deque[Position] = deque(maxlen=_AVERAGED)
@@ -75,6 +86,8 @@ class FlightWatch:
         self._left_at: Position | None = None
         """The last position at the level of the start."""
         self._has_risen = False
+        self._climb = 0.0
+        self._descent = 0.0
 
     @property
     def points_down(self) -> bool:
@@ -83,19 +96,37 @@ class FlightWatch:
 
     def add(self, position: Position) -> None:
         """Take the next position."""
+        before = fmean(each.z for each in self._recent) if self._recent else position.z
+        driven = dist(self._recent[-1].xyz[:2], position.xyz[:2]) if self._recent else 0.0
         self._recent.append(position)
         self._count += 1
         level = fmean(each.z for each in self._recent)
         if self._count <= _AVERAGED:
             self._start = level
-        is_aloft = abs(level) > _ALOFT_M and position.z != self._recent[0].z
-        self.flies |= is_aloft or abs(level - self._start) > CLIMB_M
+            self.flies |= abs(level) > _ALOFT_M and position.z != self._recent[0].z
+        else:
+            self._follow_climb(level - before, driven)
         self._has_risen |= level > max(self._start, 0.0) + CLIMB_M or self._start > _ALOFT_M
         if self._left_at is None or level > self._start - CLIMB_M / 2:
             self._left_at = self._recent[len(self._recent) // 2]
-        driven = dist(self._left_at.xyz[:2], self._recent[len(self._recent) // 2].xyz[:2])
-        if self._start - level > max(_SUNK_M, _STEEPEST_RAMP * driven):
+        away = dist(self._left_at.xyz[:2], self._recent[len(self._recent) // 2].xyz[:2])
+        if self._start - level > max(_SUNK_M, _STEEPEST_RAMP * away):
             self.sunk_at = min(self.sunk_at, position.stamp)
+
+    def _follow_climb(self, change: float, driven: float) -> None:
+        """Add up the changes of the level beyond its drift, in a CUSUM test for each direction."""
+        changes = [later.z - earlier.z for earlier, later in pairwise(self._recent)]
+        if max(map(abs, changes)) > _JUMP_FACTOR * median(map(abs, changes)) + _LEAST_JUMP_M:
+            self._climb = 0.0  # Odometry that has run away corrects itself by a jump.
+            self._descent = 0.0
+            self.climbed_at = inf
+            return
+        self._climb = max(self._climb + change - _DRIFT * driven, 0.0)
+        self._descent = max(self._descent - change - _DRIFT * driven, 0.0)
+        now = self._recent[-1].stamp
+        if max(self._climb, self._descent) > CLIMB_M:
+            self.climbed_at = min(self.climbed_at, now)
+        self.flies |= max(self._climb, self._descent) > _ALOFT_M or now - self.climbed_at > _CONFIRMING_S
 
 
 class HeightSampler:
@@ -185,7 +216,8 @@ def choose_heights(
     if is_used and not heights and not measured:
         return [], ["`heights_from_odometry` has no effect, because no odometry has a z other than 0."]
     if is_used is None and flying:
-        return heights, [f"The z of the odometry of {', '.join(flying)} changes, so it is used as the height."]
+        names = ", ".join(flying)
+        return heights, [f"The z of the odometry of {names} changes, so it is used as the height. {_IF_GROUNDED}"]
     return heights, []
 
 
@@ -195,4 +227,4 @@ def _shows_flight(robot: str, positions: Sequence[Position], path: Path) -> bool
         sampler.sample(position)
     if sampler.fault is not None:
         raise LogError(path, None, f"the odometry of {robot} {_POINTS_DOWN}; {_TURN_UP}")
-    return sampler.watch.flies
+    return sampler.watch.flies or sampler.watch.climbed_at < inf

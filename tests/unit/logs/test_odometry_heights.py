@@ -130,6 +130,15 @@ def sample(positions, is_used=None):
     return heights, sampler.fault
 
 
+@pytest.mark.parametrize(
+    "z_at",
+    [lambda k: 0.001 * k, lambda k: 0.9 * (k > 100), lambda k: 0.025 * (k - 100) * (100 < k < 130)],
+    ids=["drift", "jump", "runaway"],
+)
+def test_the_errors_of_a_ground_robots_visual_odometry_are_no_flight(z_at):
+    assert sample((0.03 * k, 1.0, z_at(k)) for k in range(1500)) == ([], None)
+
+
 def test_a_ramp_down_is_no_take_off():
     heights, fault = sample((k / 10, 0.0, -0.015 * k) for k in range(300))
     assert fault is None

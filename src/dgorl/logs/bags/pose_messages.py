@@ -91,7 +91,7 @@ def pose_reader(definitions: Definitions, kind: str, path: str | None = None) ->
     twist_path = _find(definitions, kind, (_TWIST,))
     is_twist_only = path is None and twist_path is not None and _find(definitions, kind, _POSE_FIELDS) is None
     pose = (lambda _: None) if is_twist_only else spatial_pose_getter(definitions, kind, path)
-    z_of = (lambda _: 0.0) if is_twist_only else _z_getter(definitions, kind, path)
+    z_of: Callable[[Any], float] = (lambda _: 0.0) if is_twist_only else _z_getter(definitions, kind, path)
     twist = (
         None if twist_path is None else _getter(twist_path, *(f"{v}.{a}" for v in ("linear", "angular") for a in "xyz"))
     )
