@@ -123,7 +123,7 @@ def _warn_of_noise(kind: str, factor: float) -> Finding:
 def describe_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[str]:
     """Return a clause for each setting that :func:`find_wrong_settings` finds."""
     return [
-        f"{'.'.join(each.path)} is about {each.suggested:.2g}{each.unit}, not {each.used:g}"
+        f"{'.'.join(each.path)} is about {_rounded(each.suggested):g}{each.unit}, not {each.used:g}"
         for each in find_wrong_settings(rows, configuration)
     ]
 
@@ -135,8 +135,13 @@ def suggest_settings(rows: Iterable[Mapping[str, Any]], configuration: Configura
         section = settings
         for key in each.path[:-1]:
             section = section.setdefault(key, {})
-        section[each.path[-1]] = float(f"{each.suggested:.2g}")
+        section[each.path[-1]] = _rounded(each.suggested)
     return settings
+
+
+def _rounded(value: float) -> float:
+    """Return a setting with two digits, but at least one decimal. An offset of 154 m must be right to a decimeter."""
+    return round(value, 1) if abs(value) >= 10 else float(f"{value:.2g}")
 
 
 def find_wrong_settings(rows: Iterable[Mapping[str, Any]], configuration: Configuration) -> list[WrongSetting]:

@@ -78,6 +78,7 @@ def test_obstacles_explain_only_moderate_noise(kind: str, factor: float, nlos: i
         ("speed_scale", (0.8,), []),
         ("bearing_offset", (-0.5,), ["bearings.offset is about 0.5 rad, not 0"]),
         ("spot_turn_scale", (0.5,), []),
+        ("range_bias", (153.93,), ["ranging.offset is about -153.8 m, not 0.1"]),
     ],
 )
 def test_settings_far_from_their_estimates_are_reported(

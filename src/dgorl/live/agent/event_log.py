@@ -9,6 +9,8 @@ from collections import Counter
 from math import inf
 
 from dgorl.estimate import ReasonCode
+from dgorl.estimator.sensors.range import OFFSET
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.live.agent.agent import BAD_LINE, DISK, Agent
 from dgorl.live.agent.json_logs import log_faults, log_repeats
 from dgorl.live.agent.overload import suggest_relief
@@ -51,6 +53,7 @@ class EventLog:
         self._rejected: Counter[str] = Counter()
         self._was_overloaded = False
         self._logged_faults: set[FaultKind] = set()
+        self._biased_links: set[tuple[str, ...]] = set()
         self._doubt_s, self._reported_at, self._has_advised = 0.0, inf, False
 
     def check(self, agent: Agent) -> None:
@@ -78,6 +81,7 @@ class EventLog:
         Reasons that have a detailed log message of their own are skipped.
         """
         log_faults(log, report.faults, self._logged_faults)
+        self._report_offsets(report)
         weight = max((DOUBT_WEIGHTS.get(peer.reason_code, -1.0) for peer in report.peers.values()), default=-1.0)
         elapsed, self._reported_at = min(max(report.stamp - self._reported_at, 0.0), UNRESPONSIVE_S), report.stamp
         self._doubt_s = max(self._doubt_s + weight * elapsed, 0.0)
@@ -86,6 +90,16 @@ class EventLog:
                 fields = {"reason": reason, "times": grown}
                 log.warning("measurements or messages were left out", extra={"fields": fields, "kind": reason})
         self._rejected = Counter(report.rejected)
+
+    def _report_offsets(self, report: Report) -> None:
+        """Warn once about each of this robot's links whose ranges have a wide offset."""
+        for each in () if report.calibration is None else report.calibration.parameters:
+            is_wide = each.name == OFFSET.name and abs(each.value) >= STATISTICS.sensors.least_wide_offset_m
+            if is_wide and report.robot in each.robots and tuple(each.robots) not in self._biased_links:
+                self._biased_links.add(tuple(each.robots))
+                fields = {"link": list(each.robots), "too_long_by_m": round(each.value, 1)}
+                what = "a range offset had to be learned; set the radios' antenna delays, or run `dgorl calibrate`"
+                log.warning(what, extra={"fields": fields, "kind": tuple(each.robots)})
 
     def report_load(self, report: Report, team: TeamFile, predict_rate: float) -> None:
         """Warn when an overload begins, with the settings that help, and note when it ends."""

@@ -8,13 +8,16 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from msgspec import structs
 
 import dgorl
 from dgorl import Odometry
+from dgorl.estimate import LearnedParameter
+from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.gossip import bundle_store
 from dgorl.live.ros2 import messages
-from dgorl.live.telemetry.report import read_prediction, read_report
+from dgorl.live.telemetry.report import Sensors, read_prediction, read_report
 from dgorl.protocol.bundles.envelope import unwrap
 from dgorl.protocol.bundles.wire import unwrap_bundle
 from tests.support.live.bench import Bench
@@ -47,6 +50,19 @@ def test_a_peer_that_cannot_read_gyro_aided_odometry_is_named(bench: Bench, monk
     monkeypatch.setattr(bundle_store, "unwrap_bundle", unwrap)  # Earlier releases read only version 1.
     bench.run(21.0, gyro=("r1",))
     assert [fields for _, fields in first.warnings] == [{"upgrade": "r2"}]
+
+
+def test_a_wide_range_offset_is_logged_once(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:
+    bench.start("r1", bench.team("robots: [r1, r2, r3]"))
+    bench.run(1.0)
+    offsets = {"r2": 3.0, "r3": 0.2}
+    biases = tuple(LearnedParameter("range_bias", ("r1", peer), value, 0.1, True) for peer, value in offsets.items())
+    report = structs.replace(bench.reports["r1"], calibration=Sensors(1.0, biases, ()))
+    events = EventLog()
+    with caplog.at_level(logging.WARNING, "dgorl.agent"):
+        events.report(report)
+        events.report(report)
+    assert [each.fields["link"] for each in caplog.records if "link" in each.fields] == [["r1", "r2"]]
 
 
 def test_own_odometry_that_falls_behind_is_a_fault_until_it_catches_up(
