@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import multiprocessing
+import os
 import sys
 import tempfile
 import time
@@ -28,6 +29,7 @@ from dgorl.simulation.rehearsal import Rehearsal
 from dgorl.simulation.troubles import Outage
 
 STARTUP_S = 60.0
+SHUTDOWN_S = 5.0
 COMMAND_TIMEOUT_S = 0.5
 """A robot stops when its last command is this old, as real drivers do."""
 
@@ -108,7 +110,18 @@ class _Robot(ExitStack):
         self.callback(self._pipe.close)
         with open(self._log, "ab", opener=open_privately) as log:
             command = [sys.executable, "-m", "dgorl", *map(str, words)]
-            self._agent = self.enter_context(supervised_process(command, stdin=DEVNULL, stdout=DEVNULL, stderr=log))
+            running = ExitStack()
+            self._agent = running.enter_context(supervised_process(command, stdin=DEVNULL, stdout=DEVNULL, stderr=log))
+        self.callback(self._wait_for_agent)
+        self.enter_context(running)
+
+    def _wait_for_agent(self) -> None:
+        """Wait until the agent has closed its journal. Its supervisor ends first."""
+        deadline = time.monotonic() + SHUTDOWN_S
+        with suppress(ProcessLookupError):
+            while time.monotonic() < deadline:
+                os.killpg(self._agent.pid, 0)
+                time.sleep(0.02)
 
     @property
     def answer(self) -> tuple[Estimate, tuple[float, float]] | None:
