@@ -227,4 +227,5 @@ def _shows_flight(robot: str, positions: Sequence[Position], path: Path) -> bool
         sampler.sample(position)
     if sampler.fault is not None:
         raise LogError(path, None, f"the odometry of {robot} {_POINTS_DOWN}; {_TURN_UP}")
-    return sampler.watch.flies or sampler.watch.climbed_at < inf
+    is_too_short_to_confirm = bool(positions) and positions[-1].stamp - positions[0].stamp < 2 * _CONFIRMING_S
+    return sampler.watch.flies or (is_too_short_to_confirm and sampler.watch.climbed_at < inf)
