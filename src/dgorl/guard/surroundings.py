@@ -170,7 +170,7 @@ class Surroundings:
         memory.followed_at = now
 
     def _follow(self, name: str, summary: Summary, now: float) -> Obstacle | None:
-        """Return the obstacle that a peer's particles describe. Start them anew if they have lost the ranges."""
+        """Return the obstacle that a peer's particles describe. Restart them if they have lost the ranges."""
         memory = self._peers[name]
         direction = summary.direction / self._heading
         axis = summary.axis / self._heading**2

@@ -52,7 +52,7 @@ class GuardTuning:
     """A longer range counts as only this much too long, because reflections lengthen ranges."""
     lost_m: float = 0.45
     lost_after_s: float = 1.5
-    """The particles start anew if the ranges are this much shorter at once, or this much longer for this long."""
+    """The particles restart if the ranges are this much shorter at once, or this much longer for this long."""
     position_drift: float = 0.06
     silent_drift: float = 0.03
     heading_drift: float = 0.12

@@ -85,7 +85,7 @@ class Client:
         self._send(line_of(Carried(time.time())))
 
     def moved(self) -> None:
-        """Report that the robot has been moved by hand, so that the team locates it anew."""
+        """Report that the robot has been moved by hand, so that the team relocalizes it."""
         self._send(line_of(Moved(time.time())))
 
     def estimate(self) -> Estimate | None:

@@ -48,7 +48,7 @@ class Hub:
     """Locates all ``robots`` from their input lines, which are those of an agent.
 
     Each robot may use its own clock, such as the seconds since it booted. The hub finds its offset from the times of
-    arrival. A robot whose clock restarts is located anew. Calls must not overlap.
+    arrival. A robot whose clock restarts is relocalized. Calls must not overlap.
     """
 
     def __init__(self, robots: Iterable[str], configuration: Configuration | None = None) -> None:
