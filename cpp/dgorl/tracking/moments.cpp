@@ -201,6 +201,15 @@ std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts
   std::vector<std::pair<double, Poses>> modes;
   if (*std::max_element(mode_of.begin(), mode_of.end()) == 0) return modes;
   const std::vector<double> shares = pool.shares();
+  // Replicas only add modes. They lack the track's unlikely choices, so the odds of its modes stay its own.
+  const std::size_t count = pool.leader().hypotheses.size();
+  std::vector<double> of_track(parts.size());
+  double known = 0.0;
+  for (std::size_t k = 0; k < parts.size(); ++k) {
+    if (k < count) of_track[mode_of[k]] += shares[k];
+    if (mode_of[k] < count) known += shares[k];
+  }
+  const double factor = known / std::accumulate(of_track.begin(), of_track.end(), 0.0);
   for (std::size_t first = 0; first < parts.size(); ++first) {
     if (mode_of[first] != first) continue;
     std::vector<Poses> own;
@@ -212,7 +221,7 @@ std::vector<std::pair<double, Poses>> find_modes(const std::vector<Poses>& parts
     }
     const double total = std::accumulate(weights.begin(), weights.end(), 0.0);
     for (double& weight : weights) weight /= total;
-    modes.emplace_back(total, mix(own.data(), weights));
+    modes.emplace_back(first < count ? factor * of_track[first] : total, mix(own.data(), weights));
   }
   std::stable_sort(modes.begin(), modes.end(),
                    [](const auto& a, const auto& b) { return a.first > b.first; });
