@@ -128,7 +128,7 @@ LinkInnovation correct(Mixture& track, Replicas& replicas, const FixObservation&
 
 void renew_refuted(Replicas& replicas, const Mixture& track) {
   for (Replica& replica : replicas) {
-    if (has_outdated_choices(replica.mixture, track) || replica.misfit > kRefuted ||
+    if (has_outdated_choices(replica.mixture, track) || !(replica.misfit <= kRefuted) ||
         !drop_diverged(replica.mixture))
       replica = copy_of(track);
     for (Hypothesis& h : replica.mixture.hypotheses) {  // No factor graph reads these.

@@ -21,7 +21,7 @@ class SensorLocator {
 
  private:
   struct Doubt {
-    double position = NAN, heading = NAN;  // variances, over all pooled hypotheses
+    double position = NAN, heading = NAN;  // variances, over all hypotheses
   };
 
   const Pool pool_;
@@ -144,7 +144,7 @@ void follow_tags(Track& track, const Component& component, const Reader& reader,
     first = std::min(first, used_after[k]);
   }
   if (first == INFINITY) return;
-  SensorLocator locator(pool(mixture, track.replicas));
+  SensorLocator locator{Pool(mixture)};
   for (const Sighting& each : reader.sightings(mixture, first, track.stamp)) {
     const bool is_member = each.member >= 0;
     if (each.z.stamp <= used_after[each.radio]) continue;
