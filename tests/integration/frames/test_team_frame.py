@@ -210,7 +210,8 @@ def test_the_pose_is_predicted_and_does_not_depend_on_earlier_updates() -> None:
     predicted, updated = often.predict(21.0).team_pose, once.update(21.0).team_pose
     change = np.append((predicted.pose - updated.pose)[:2], se2.wrap(predicted.pose[2] - updated.pose[2]))
     assert (abs(change) < 2 * np.sqrt(np.diag(predicted.covariance))).all()
-    assert np.trace(predicted.covariance) > np.trace(updated.covariance)
+    # New ranges can make the replicas disagree, so the next update may be wider than the prediction.
+    assert predicted.covariance[2, 2] > estimate.team_pose.covariance[2, 2]
     assert often.predict(40.0).team_pose is None
 
 

@@ -117,7 +117,7 @@ def _cover(error: float, gain: float) -> float | None:
 def _find_shortest_range(coarse: CoarseGraph) -> float:
     """Return a range in meters that few fall below. No offset that all radios share can exceed it."""
     (ranges,) = (s.value for s in coarse.graph.window.problem.scalars if s.kind == "range")
-    return float(np.quantile(ranges, 0.1))
+    return float(np.sort(ranges)[len(ranges) // 10])
 
 
 def _widen(own: OwnCalibration, shortest: float) -> Calibration:

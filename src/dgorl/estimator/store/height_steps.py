@@ -40,7 +40,8 @@ def find_shifts(rows: Array, known: Array) -> Array:
         earlier = slice(max(k - CONTEXT, 0), k)
         flown = np.diff(z[earlier] - shifts[earlier])
         unexpected = min(abs(changes[k]), abs(changes[k] - flown[-1]))  # A fall goes on.
-        if has_restarted[k] or unexpected > possible[k] + _USUAL_FACTOR * np.quantile(np.abs(flown), 0.75):
+        usual = np.sort(np.abs(flown))[3 * (len(flown) - 1) // 4]
+        if has_restarted[k] or unexpected > possible[k] + _USUAL_FACTOR * usual:
             shifted = shifts[k - 1] + changes[k]
             # The end of a spike restores the earlier shift exactly, or the noise of all spikes would add up.
             nearest = min(shifts[earlier], key=lambda each: abs(each - shifted))

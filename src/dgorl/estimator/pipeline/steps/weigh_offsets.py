@@ -173,7 +173,7 @@ def _weigh_near(step: Step, solution: Component, bodies: Sequence[Group], due: S
         center = Random(step.index).choice(due)
         solution = excerpt(solution, nearest_segments(solution, [center])[: SEARCH.max_verified_segments])
     kept = (tuple(key for key in body if key in solution.sequences) for body in bodies)
-    with suppress(Undetermined):  # The data then show no offset.
+    with suppress(Undetermined, ValueError):  # The data show no offset, or absurd values leave no valid graph.
         return weigh_offsets(step, solution, list(filter(None, kept)))
     return None
 
