@@ -22,7 +22,6 @@ from dgorl.logs.team_yaml import SECTIONS, TeamYaml
 from dgorl.measurements import (
     WORLD,
     Displacement,
-    Fix,
     Height,
     Measurement,
     Movement,
@@ -32,7 +31,7 @@ from dgorl.measurements import (
     valid_name,
 )
 from dgorl.runtime.resources import before_termination
-from dgorl.sensing.kinds import is_operator_pose, is_position, robots_of
+from dgorl.sensing.kinds import is_position, robots_of
 from dgorl.sensing.radio import antennas_of
 
 WRITE_PERIOD_S = 1.0
@@ -55,9 +54,7 @@ class Recording:
         self._starts: dict[str, RelativePose] = {}
         self._is_reported: dict[str, bool] = {}
         """For each reason for leaving measurements out, whether ``save`` has warned of it."""
-        self._is_empty, self._has_positions = True, False
-        self._has_fixes = False
-        self._has_operator_poses = False
+        self._is_empty = True
         self._writing = Lock()
         self._folder = FolderAppender(path, self._team())
 
@@ -100,9 +97,6 @@ class Recording:
             self._is_reported.setdefault(problem, False)
             return False
         self._names.update(names)
-        self._has_positions |= is_position(m)
-        self._has_fixes |= isinstance(m, Fix)
-        self._has_operator_poses |= is_operator_pose(m)
         if is_start and isinstance(m, RelativePose) and (first := self._starts.setdefault(m.robot, m)) != m:
             self._starts[m.robot] = m if m.stamp < first.stamp else first
             self._is_reported.setdefault(f"a log holds only the first known pose of {m.robot}", False)
@@ -133,9 +127,6 @@ class Recording:
             {robot: (float(m.x), float(m.y), float(m.theta)) for robot, m in starts},
             {robot: float(m.stamp) for robot, m in starts},
             {name: value for name, value in supplied_settings(self._configuration).items() if name in SECTIONS},
-            has_positions=self._has_positions,
-            has_fixes=self._has_fixes,
-            has_operator_poses=self._has_operator_poses,
         )
 
 

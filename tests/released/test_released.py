@@ -223,7 +223,8 @@ def test_a_resumed_journal_is_migrated_and_each_run_keeps_its_settings(release: 
 
 
 @pytest.mark.long
-def test_an_agent_accepts_the_released_agent_and_names_it_if_that_is_not_mutual(release: Path) -> None:
+@pytest.mark.parametrize("release", RELEASES[1:], indirect=True)  # The first release has another hash of the team.
+def test_an_agent_accepts_the_released_agent(release: Path) -> None:
     with Bench(release, STOP_S + 5.0) as bench:
         agent = bench.start("r1", TeamFile.read(release / "team.yaml"), Key(private_key("r1")))
         assert agent.journal.next_sequence > 0
@@ -235,7 +236,7 @@ def test_an_agent_accepts_the_released_agent_and_names_it_if_that_is_not_mutual(
     assert any(
         m.robot == "r2" and m.stamp > 8 for m in dgorl.open(release / "r1.journal").measurements if hasattr(m, "range")
     )
-    assert [fields for _, fields in agent.warnings] == ([{"upgrade": "r2"}] if release.name == "97bbdc4" else [])
+    assert not agent.warnings
 
 
 @pytest.mark.parametrize("name", RELEASES[1:])
@@ -243,18 +244,18 @@ def test_the_team_hash_is_that_of_the_releases_whatever_the_defaults_are_now(nam
     release = Path(__file__).parent / name
     team = TeamFile.read(release / "team.yaml")
     channel, payload = messages(release)[0]
-    sent = read(channel, payload, "r2", team.roster, team.accepted_hashes, 2**15).message.configuration
+    sent = read(channel, payload, "r2", team.roster, [team.configuration_hash], 2**15).message.configuration
     assert team.configuration_hash == sent
     for change in ({"window": 25}, {"odometry": "skid_steer"}, {"radio": {"sigma_db": 3}}):
-        assert sent not in replace(team, configuration=merge(team.configuration, change, "")).accepted_hashes
+        assert sent != replace(team, configuration=merge(team.configuration, change, "")).configuration_hash
 
 
-def test_doctor_names_the_robot_to_upgrade(release: Path) -> None:
+@pytest.mark.parametrize("release", RELEASES[1:], indirect=True)
+def test_doctor_recognizes_the_team_file_of_a_released_agent(release: Path) -> None:
     team = TeamFile.read(release / "team.yaml")
     observer = Observer(team.roster)
     observer.take([Received(channel, "r2", payload, 9.0) for channel, payload in messages(release)])
     findings = diagnosis(Heard(team, observer, {"r2"}, 9.0, 5.0))
-    assert any(f.advice == "upgrade dgorl on r2" for f in findings) == (release.name == "97bbdc4")
     assert not any("a different team.yaml" in f.what for f in findings)
 
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from statistics import median
 
-from dgorl.configuration import supplied_settings
 from dgorl.diagnostics.beacons import coincident_beacons
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.output.reasons import explain_stop
@@ -21,7 +20,6 @@ from dgorl.live.telemetry.site_maps import SHARE_ONE_MAP, describe_different_map
 from dgorl.live.telemetry.snapshot import clocks_ahead
 from dgorl.live.transport.network import WITHOUT_ENCRYPTION
 from dgorl.protocol.bundles.envelope import Reason
-from dgorl.protocol.releases import unknown_to_earlier_releases
 from dgorl.sensing.corrections import describe_unknown_names
 from dgorl.sensing.faults import FIX, RADIO, SILENT, SILENT_ADVICE
 
@@ -135,7 +133,6 @@ def _all(heard: Heard, knock: Callable[[str], str]) -> Iterator[Finding]:
     yield from (warning(FIX, fault.what, fault.advice) for fault in heard.watch.wrong_fixes(heard.now))
     for name, status in heard.watch.stopped(heard.now).items():
         yield warning("world pose", *explain_stop(status, name))
-    yield from _upgrades(heard)
     yield from coincident_beacons(team.configuration)
     yield from (warning("config", what, "") for what in describe_unknown_names(team.configuration, team.robots))
     yield from _lateness(heard, there)
@@ -221,30 +218,12 @@ def probe_endpoint(endpoint: str) -> str:
         return f"{endpoint}: {error.strerror or error}"
 
 
-def _upgrades(heard: Heard) -> Iterator[Finding]:
-    """Name the robots whose version of dgorl is too old for the rest of the team."""
-    team, robots = heard.team, heard.watch.robots
-    has_later_release = any(seen.configuration == team.configuration_hash for seen in robots.values())
-    new_settings = ", ".join(unknown_to_earlier_releases(supplied_settings(team.configuration)))
-    for robot, seen in robots.items():
-        advice = f"upgrade dgorl on {robot}"
-        if seen.configuration == team.outdated_hash:
-            level = problem if has_later_release else note
-            yield level(AREA, f"{robot} runs an old dgorl that rejects the messages of all later releases", advice)
-        elif seen.bulletin is not None and seen.bulletin.rejected.get(Reason.VERSION):
-            what = f"{robot} runs dgorl {seen.bulletin.version} and rejects data in a newer format"
-            yield problem(AREA, f"{what}, such as gyro-aided odometry", advice)
-        elif seen.bulletin is not None and seen.bulletin.version == "0.1.0" and new_settings:
-            yield problem(AREA, f"{robot} runs dgorl 0.1.0, which does not know the setting {new_settings}", advice)
-
-
 def _files(heard: Heard) -> Iterator[Finding]:
     """Report the robots whose team file or version differs."""
     groups: dict[bytes, list[str]] = defaultdict(list)
     for robot, seen in heard.watch.robots.items():
         if seen.configuration is not None:
-            is_same = seen.configuration in heard.team.accepted_hashes
-            groups[heard.team.configuration_hash if is_same else seen.configuration].append(robot)
+            groups[seen.configuration].append(robot)
     own = heard.team.configuration_hash
     others = {key: names for key, names in groups.items() if key != own}
     if groups and own not in groups and len(groups) == 1:
@@ -261,6 +240,11 @@ def _files(heard: Heard) -> Iterator[Finding]:
     versions = {seen.bulletin.version for seen in heard.watch.robots.values() if seen.bulletin}
     if len(versions) > 1:
         yield warning(AREA, f"versions of dgorl differ: {', '.join(sorted(versions))}", "upgrade the older ones")
+
+
+def _have_same_file(one: Seen, other: Seen) -> bool:
+    """Return whether two robots may use the same team file. Otherwise, they reject all messages of each other."""
+    return len({one.configuration, other.configuration} - {None}) < 2
 
 
 def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
@@ -286,12 +270,6 @@ def _is_unlinked(seen: Seen) -> bool:
     return has_data and all(peer.status is Status.ISOLATED for peer in peers)
 
 
-def _have_same_file(heard: Heard, one: Seen, other: Seen) -> bool:
-    """Return whether two robots may use the same team file. Otherwise, they reject all messages of each other."""
-    hashes = {one.configuration, other.configuration} - {None}
-    return len(hashes) < 2 or all(each in heard.team.accepted_hashes for each in hashes)
-
-
 def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report the rejected input and the lossy links that a robot lists in its own status messages."""
     bulletin = seen.bulletin
@@ -310,7 +288,7 @@ def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
     if lossy:
         advice = "the link is weak, so data arrives late or through other robots"
         yield warning(AREA, f"{seen.robot} loses many messages from: {', '.join(lossy)}", advice)
-    compatible = {robot for robot, other in heard.watch.robots.items() if _have_same_file(heard, seen, other)}
+    compatible = {robot for robot, other in heard.watch.robots.items() if _have_same_file(seen, other)}
     unheard = sorted(bulletin.present & compatible - set(bulletin.losses))
     if unheard:
         what = f"{seen.robot} accepts no messages from {', '.join(unheard)}, although they are on its network"
@@ -347,7 +325,7 @@ def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
             now, before = seen.bulletin, seen.earlier
             if other == robot or now is None or before is None or now is before or not seen.live(heard.now):
                 continue
-            if not _have_same_file(heard, seen, heard.watch.robots[robot]):
+            if not _have_same_file(seen, heard.watch.robots[robot]):
                 continue
             peer, earlier = now.peers.get(robot), before.peers.get(robot)
             if peer is not None and peer.age is not None and earlier is not None and earlier.age is not None:

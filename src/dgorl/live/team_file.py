@@ -31,7 +31,7 @@ from dgorl.live.transport.network import Network, read_network
 from dgorl.measurements import LONGEST_NAME, WORLD, Start, start_priors, valid_agent_name
 from dgorl.occupancy.setting import with_map_beside
 from dgorl.protocol.bundles.keys import UNSIGNED, Key, KeyFileError, Roster, Signer, load_key, public_key
-from dgorl.protocol.releases import DEFAULTS_1FB5A3D, DEFAULTS_97BBDC4, Settings, without_input_settings
+from dgorl.protocol.releases import DEFAULTS_1FB5A3D, without_input_settings
 from dgorl.sensing.corrections import corrected_names
 
 SETTINGS = tuple(as_dict(Configuration()))
@@ -116,17 +116,17 @@ class TeamFile:
         New keys and changed defaults therefore never split a team. It leaves out ``transport``, ``watchers``, the
         ``INPUT_SETTINGS`` and the site map, so that a team keeps working while a change of these reaches it.
         """
-        return self._hash(DEFAULTS_1FB5A3D)
-
-    @cached_property
-    def outdated_hash(self) -> bytes:
-        """The hash that the first 0.1.0 computes for this file. It identifies peers that need an upgrade."""
-        return self._hash(DEFAULTS_97BBDC4)
-
-    @property
-    def accepted_hashes(self) -> tuple[bytes, ...]:
-        """The hashes that agents of any release send if they have this file."""
-        return self.configuration_hash, self.outdated_hash
+        settings = without_input_settings(supplied_settings(self.configuration))
+        settings.pop("site_map", None)
+        agreed = {
+            "team": self.team,
+            "robots": None if self.insecure else dict(self.robots),
+            "names": sorted(self.robots),
+            "substep": self.substep,
+            "configuration": overlay(DEFAULTS_1FB5A3D, settings),
+            "starts": {robot: [start.stamp, *start.pose] for robot, start in self.starts.items()},
+        }
+        return blake2b(json.dumps(agreed, sort_keys=True).encode(), digest_size=HASH_BYTES).digest()
 
     def only_adds_robots_to(self, earlier: TeamFile) -> bool:
         """Return whether this file equals an earlier one except for added robots, ``transport`` and ``watchers``."""
@@ -138,19 +138,6 @@ class TeamFile:
             and without_added.configuration_hash == earlier.configuration_hash
             and supplied_settings(self.configuration) == supplied_settings(earlier.configuration)
         )
-
-    def _hash(self, defaults: Settings) -> bytes:
-        settings = without_input_settings(supplied_settings(self.configuration))
-        settings.pop("site_map", None)
-        agreed = {
-            "team": self.team,
-            "robots": None if self.insecure else dict(self.robots),
-            "names": sorted(self.robots),
-            "substep": self.substep,
-            "configuration": overlay(defaults, settings),
-            "starts": {robot: [start.stamp, *start.pose] for robot, start in self.starts.items()},
-        }
-        return blake2b(json.dumps(agreed, sort_keys=True).encode(), digest_size=HASH_BYTES).digest()
 
 
 class _Reader(YamlFile):

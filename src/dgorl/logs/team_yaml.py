@@ -17,22 +17,10 @@ from dgorl.io.yaml_files import YamlFile, yaml_text
 from dgorl.measurements import LARGEST, valid_name
 from dgorl.occupancy.files import MAP_FILE
 from dgorl.occupancy.setting import to_map, with_map_beside
-from dgorl.protocol.releases import (
-    is_newer_than_0_4,
-    is_newer_than_0_7,
-    is_newer_than_0_8,
-    is_newer_than_0_9,
-    is_newer_than_0_11,
-)
 from dgorl.sensing.kinds import KINDS
 
 FORMAT_VERSION = 6
-"""The newest version of the log folder format. A team.yaml without the key ``version`` has version 1.
-
-A log gets the oldest version that can hold it. Version 2 added tags, measured positions, ``carried``, ``reference`` and
-the sensor settings that release 0.4.0 lacks. Version 3 added fixes with their settings, and ``motion.stays_when_off``.
-Version 4 added an operator's pose, version 5 the setting ``site_map``, and version 6 the height offsets of ``devices``.
-"""
+"""The version of the log folder format. A team.yaml without the key ``version`` has version 1."""
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
@@ -60,12 +48,6 @@ class TeamYaml:
     configuration: Mapping[str, Any] = field(default_factory=dict)
     lines: Mapping[str, int] = field(default_factory=dict, compare=False)
     carried: Mapping[str, tuple[tuple[float, float], ...]] = field(default_factory=dict)
-    has_positions: bool = field(default=False, compare=False)
-    """Whether a range of the log names the antenna ``body_origin``, which needs version 2."""
-    has_fixes: bool = field(default=False, compare=False)
-    """Whether the log has fixes, which need version 3."""
-    has_operator_poses: bool = field(default=False, compare=False)
-    """Whether an operator has set one of them, which needs version 4."""
 
     def with_beacons(self, beacons: Mapping[str, Any]) -> TeamYaml:
         """Return the team with those of some beacons that it does not place itself, and that are not its robots."""
@@ -117,26 +99,12 @@ def read_team(path: Path) -> TeamYaml:
     return team
 
 
-def _format_version(team: TeamYaml) -> int:
-    if is_newer_than_0_11(team.configuration):
-        return 6
-    if is_newer_than_0_9(team.configuration):
-        return 5
-    if team.has_operator_poses or is_newer_than_0_8(team.configuration):
-        return 4
-    if team.has_fixes or is_newer_than_0_7(team.configuration):
-        return 3
-    has_new_setting = "reference" in team.configuration or is_newer_than_0_4(team.configuration)
-    return 2 if has_new_setting or team.carried or team.has_positions else 1
-
-
 def team_text(team: TeamYaml) -> str:
     """Return the YAML text of a team, from which :func:`read_team` restores the same team.
 
     The caller must write the team's site map into the same folder.
     """
-    version = _format_version(team)
-    data: dict[str, Any] = {"version": version} if version > 1 else {}
+    data: dict[str, Any] = {"version": FORMAT_VERSION}
     if team.robots:
         data["robots"] = list(team.robots)
     if team.epochs:

@@ -29,7 +29,7 @@ from dgorl.measurements import (
 from dgorl.occupancy.files import write_map
 from dgorl.occupancy.setting import to_map
 from dgorl.sensing.fixes import LARGEST_HEADING
-from dgorl.sensing.kinds import KINDS, Kind, base_class, is_operator_pose, is_position, values_of
+from dgorl.sensing.kinds import KINDS, Kind, base_class, values_of
 
 FILES = (
     "odometry.csv", *(kind.file for kind in KINDS), "heights.csv", "relative_poses.csv", "altitude.csv", "terrain.npz",
@@ -76,16 +76,7 @@ def _team(log: Log, path: Path) -> TeamYaml:
             raise LogError(path, None, f"a log folder cannot hold the setting `{key}`; put it in a configuration file")
     start = {robot: start.pose for robot, start in log.starts.items()}
     stamps = {robot: start.stamp for robot, start in log.starts.items()}
-    team = TeamYaml(
-        log.robots,
-        _epochs(log),
-        start,
-        stamps,
-        log.configuration,
-        has_positions=any(map(is_position, log.measurements)),
-        has_fixes=any(isinstance(m, Fix) for m in log.measurements),
-        has_operator_poses=any(map(is_operator_pose, log.measurements)),
-    )
+    team = TeamYaml(log.robots, _epochs(log), start, stamps, log.configuration)
     for m in log.measurements:
         if isinstance(m, Movement) and (
             team.epoch(m.robot, m.start) != m.epoch or team.is_kidnapped_within(m.robot, m.start, m.end)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from dgorl.configuration import ANTENNA_MARK, FIX_SETTINGS, INPUT_SETTINGS, overlay, tags_in
+from dgorl.configuration import INPUT_SETTINGS, overlay
 
 Settings = Mapping[str, Any]
 
@@ -109,50 +109,7 @@ def without_released_defaults(settings: Settings) -> dict[str, Any]:
 def without_input_settings(settings: Settings) -> dict[str, Any]:
     """Return nested settings without those that only decide how a robot reads its sensors.
 
-    The measurements already show their effect. Neither a journal nor the team's hash has them, so earlier releases
-    can read the journal and join the team.
+    The measurements already show their effect. Neither a journal nor the team's hash has them, so the robots of a
+    team may differ in them.
     """
     return {name: value for name, value in settings.items() if name not in INPUT_SETTINGS}
-
-
-def is_newer_than_0_4(settings: Settings) -> bool:
-    """Return whether version 0.4.0 would reject nested settings, so that a file with them needs a later format."""
-    has_device = any("maximum_speed" in v or ANTENNA_MARK in k for k, v in settings.get("devices", {}).items())
-    types = settings.get("odometry")
-    is_commanded = "commanded" in (types.values() if isinstance(types, Mapping) else (types,))
-    has_key = "optimize" in settings or "starts_in_front" in (settings.get("bearings") or ())
-    return has_device or is_commanded or has_key or bool(tags_in(settings)) or is_newer_than_0_7(settings)
-
-
-def is_newer_than_0_7(settings: Settings) -> bool:
-    """Return whether version 0.7.0 would reject nested settings, so that a file with them needs a later format."""
-    corrects_fixes = any("fix" in entry.get("sensors", ()) for entry in settings.get("corrections") or ())
-    has_fix_setting = any(name in settings for name in FIX_SETTINGS)
-    has_motion_setting = "stays_when_off" in (settings.get("motion") or ())
-    return corrects_fixes or has_fix_setting or has_motion_setting or is_newer_than_0_8(settings)
-
-
-def is_newer_than_0_8(settings: Settings) -> bool:
-    """Return whether version 0.8.0 would reject nested settings, so that a file with them needs a later format."""
-    return "fix_patience" in settings or is_newer_than_0_9(settings)
-
-
-def is_newer_than_0_9(settings: Settings) -> bool:
-    """Return whether version 0.9.0 would reject nested settings, so that a file with them needs a later format."""
-    return "site_map" in settings or is_newer_than_0_11(settings)
-
-
-def is_newer_than_0_11(settings: Settings) -> bool:
-    """Return whether version 0.11.0 would reject nested settings, so that a file with them needs a later format."""
-    has_device = any(key.startswith("height_") for own in settings.get("devices", {}).values() for key in own)
-    has_prior = "height_offset" in (settings.get("priors") or ())
-    has_radius = "radius" in (settings.get("maneuvers") or ())
-    return has_device or has_prior or has_radius or any(name in settings for name in INPUT_SETTINGS)
-
-
-def unknown_to_earlier_releases(settings: Settings) -> list[str]:
-    """Return the dotted names of the settings that version 0.1.0 would reject."""
-    unknown = [name for name in settings if name not in DEFAULTS_1FB5A3D]
-    for section in _SECTIONS & settings.keys():
-        unknown += [f"{section}.{key}" for key in settings[section] if key not in DEFAULTS_1FB5A3D[section]]
-    return sorted(unknown)

@@ -231,11 +231,6 @@ def robots_of(measurement: Measurement) -> tuple[str, ...]:
     return _ENDS[base_class(type(measurement))](measurement)
 
 
-def is_operator_pose(measurement: object) -> bool:
-    """Return whether a measurement is a pose that an operator has set."""
-    return isinstance(measurement, Fix) and measurement.by_operator
-
-
 def is_position(m: object) -> bool:
     """Return whether a measurement is the range of a :func:`relative_position`."""
     return isinstance(m, Range) and m.from_antenna == m.to_antenna == BODY_ORIGIN

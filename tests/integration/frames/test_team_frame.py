@@ -291,7 +291,6 @@ def test_an_announced_pose_changes_only_the_unused_end_of_the_timestamps(covaria
     plain = Bundle("lab", "r1", 7, 0, 0, 2.0, rows)
     bundle = replace(plain, frame_pose=FramePose("r1", 1.5, 2.0, -3.5, 0.25, covariance, epoch))
     assert wire.open_sealed(wire.seal(bundle, UNSIGNED).data, roster).bundle == bundle
-    assert wire.format_version(bundle) == 1
     fields = msgspec.msgpack.decode(wire.encode(bundle))
     assert [*fields[:6], fields[6][:2], *fields[7:]] == msgspec.msgpack.decode(wire.encode(plain))
     fields[6][2:] = [inf, 1.5, nan, 0.0, 0.0]

@@ -13,10 +13,8 @@ import pytest
 
 from dgorl import Fix
 from dgorl.live.agent.agent import Agent
-from dgorl.protocol.bundles import wire
 from dgorl.protocol.bundles.bundle import Bundle
-from dgorl.protocol.bundles.envelope import unwrap
-from dgorl.protocol.bundles.wire import format_version, reopen
+from dgorl.protocol.bundles.wire import reopen
 from tests.support.live.bench import Bench
 
 TEAM = "robots: [r1, r2]\n"
@@ -67,12 +65,9 @@ def test_only_a_fix_needs_the_new_bundle_and_journal_formats(tmp_path: Path) -> 
     with Bench(tmp_path) as bench:
         robot = Robot(bench, "")
         robot.drive(1, 0)
-        assert robot.query("PRAGMA user_version") == [2]
         robot.send(type="fix", stamp=1, x=1.5, y=2, covariance=[1, 0.5, 2], antenna=[0.25, 0])
         robot.drive(1, 0)
         assert robot.fixes() == [Fix("r1", 1, 1.5, 2, covariance=(1, 0.5, 2), antenna=(0.25, 0))]
-        assert list(map(format_version, robot.bundles())) == [1, 1, 5, 1]
-        assert robot.query("PRAGMA user_version") == [5]
 
 
 def test_one_fix_a_second_is_sent(robot: Robot) -> None:
@@ -152,22 +147,7 @@ def test_a_heading_that_may_be_in_degrees_causes_a_warning(robot: Robot) -> None
     assert "degrees" in robot.agent.warnings[-1][0]
 
 
-@pytest.mark.long
-def test_a_peer_that_takes_gyro_data_but_no_fixes_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def unwrap_as_released(data: bytes, largest: int, newest: int) -> tuple[bytes, bytes]:
-        is_received = largest == wire.LIMITS.bundle
-        return unwrap(data, largest, wire.GATEWAY_VERSION if is_received else newest)
-
-    monkeypatch.setattr(wire, "unwrap", unwrap_as_released)
-    with Bench(tmp_path) as bench:
-        sender, _ = (bench.start(name, bench.team(TEAM)) for name in ("r1", "r2"))
-        for second in range(30):
-            bench.feed("r1", type="fix", stamp=second, x=0.2 * second, y=0)
-            bench.run(1, gyro=("r1",))
-        assert any("r2 does not accept this robot's fixes" in what for what, _ in sender.warnings)
-
-
-def test_an_operators_pose_is_never_thinned_and_needs_the_next_formats(robot: Robot) -> None:
+def test_an_operators_pose_is_never_thinned(robot: Robot) -> None:
     robot.drive(1, 0.2)
     robot.send(type="fix", stamp=0.6, x=1, y=2, theta=0)
     assert not robot.send(type="initial_pose", stamp=0.7, x=3, y=4, theta=1, sigma=0.5)
@@ -175,8 +155,6 @@ def test_an_operators_pose_is_never_thinned_and_needs_the_next_formats(robot: Ro
     robot.drive(1, 0.2)
     poses = [Fix("r1", 0.7, 3, 4, 1, 0.5, by_operator=True), Fix("r1", 1, 5, 6, 0, by_operator=True)]
     assert robot.fixes() == [Fix("r1", 0.6, 1, 2, 0), *poses]
-    assert list(map(format_version, robot.bundles())) == [1, 1, 6, 1]
-    assert robot.query("PRAGMA user_version") == [6]
 
 
 @pytest.mark.parametrize("stamp", [1.2, 2.5, 3.0])

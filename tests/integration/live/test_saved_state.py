@@ -288,4 +288,4 @@ def test_a_journal_holds_each_site_map_and_the_nlos_bias_that_was_learned_on_it(
     lab.run(PARKED + 40)
     assert_repeatable(lab, "r1")
     with closing(sqlite3.connect(tmp_path / "r1.journal")) as database:
-        assert database.execute("PRAGMA user_version").fetchone() == (7,)
+        assert database.execute("PRAGMA user_version").fetchone() == (8,)

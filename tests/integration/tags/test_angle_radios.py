@@ -90,13 +90,13 @@ def test_a_position_stays_one_in_a_recording_and_its_conversion(tmp_path):
         assert dist(tick.estimates["cart"]["person"].pose[:2], (3.0, 1.0)) < 0.1
 
 
-def test_an_agent_sends_a_position_as_earlier_releases_did_unless_antennas_would_move_it():
+def test_an_agent_sends_a_position_between_the_origins_of_the_bodies():
     line = {"type": "position", "stamp": 1.0, "peer": "r2", "x": 3.0, "y": 1.0, "covariance": [0.01, 0.0, 0.01]}
     plain, mounted = (
         read_line(json.dumps(line).encode(), "r1", ["r2"], 1.0, 9.0, 0.0, Configuration(antennas=antennas))[0]
         for antennas in ({}, {"r1": (0.3, 0.0, 0.0)})
     )
-    assert (plain.from_antenna, mounted.from_antenna) == (None, "body_origin")
+    assert (plain.from_antenna, mounted.from_antenna) == ("body_origin", "body_origin")
 
 
 def test_the_poses_of_a_tag_locate_it():

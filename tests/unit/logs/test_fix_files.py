@@ -60,7 +60,7 @@ def test_a_recording_holds_fixes_in_the_new_version(tmp_path: Path) -> None:
         for m in (*simulate(SCENARIO).measurements, *FORMS):
             localizer.add(m)
     assert fixes_in(formats.read(tmp_path / "log")) == FORMS
-    assert "version: 3" in (tmp_path / "log/team.yaml").read_text()
+    assert "version: 6" in (tmp_path / "log/team.yaml").read_text()
 
 
 def test_simulated_fixes_change_no_other_measurement() -> None:
@@ -109,7 +109,7 @@ def test_a_named_pose_topic_gives_fixes(tmp_path: Path, kind: str) -> None:
     (fix,) = fixes_in(team.read(tmp_path, [*team.odometry(), team.record("/at", kind, 3, values)], topic_map("/at")))
     assert (fix.x, fix.y, fix.theta) == pytest.approx((1, 2, pi / 2))
     assert fix.covariance == (None if is_plain else (0.04, 0, 0, 0.09, 0, 0.01))
-    assert "version: 4" in map_text(read_map(tmp_path / "map.yaml"))
+    assert "version: 6" in map_text(read_map(tmp_path / "map.yaml"))
 
 
 def test_amcl_is_never_guessed_and_is_repeated_at_rest(tmp_path: Path) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from math import nan
 from pathlib import Path
 
@@ -17,7 +16,6 @@ from dgorl.logs.log import Log, in_order
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Odometry, Range
 from dgorl.protocol.bundles.bundler import Bundler
-from dgorl.protocol.bundles.envelope import version_of
 from dgorl.protocol.bundles.keys import Roster, generate
 from dgorl.protocol.bundles.wire import open_sealed, seal
 from tests.support.bags.recorder import message
@@ -49,14 +47,13 @@ def test_json_lines_keep_it() -> None:
     assert b"nlos" not in line_of(RANGES[1])
 
 
-def test_only_bundles_with_a_probability_need_version_3() -> None:
+def test_a_bundle_keeps_the_probabilities() -> None:
     key, bundler = generate(), Bundler("lab", "r1", 1)
     for measurement in RANGES:
         bundler.add(measurement)
     (bundle,) = bundler.cut(1.0)
     data = seal(bundle, key).data
     assert list(open_sealed(data, Roster("lab", {"r1": key.public, "r2": generate().public})).bundle.readings) == RANGES
-    assert (version_of(data), version_of(seal(replace(bundle, readings=(RANGES[1],)), key).data)) == (3, 1)
 
 
 def test_a_map_names_its_field(tmp_path: Path) -> None:

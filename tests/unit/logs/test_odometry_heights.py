@@ -205,7 +205,7 @@ def test_true_heights_survive_a_conversion(tmp_path, write, name):
         np.testing.assert_allclose(restored.true_heights[robot], log.true_heights[robot])
 
 
-def test_a_log_with_height_offsets_has_a_version_that_earlier_releases_refuse(tmp_path):
+def test_a_log_keeps_its_height_offsets(tmp_path):
     log = dgorl.simulate(Scenario(robots=2, steps=4))
     write_folder(replace(log, configuration={"devices": {"r2": {"height_offset": 3.0}}}), tmp_path / "log")
     assert "version: 6" in (tmp_path / "log/team.yaml").read_text()

@@ -109,7 +109,7 @@ def test_conversions_keep_the_map(tmp_path):
     shutil.rmtree(tmp_path / "first")
     write_folder(dgorl.open(tmp_path / "log.mcap"), tmp_path / "second")
     assert dgorl.open(tmp_path / "second").settings().site_map == log.configuration["site_map"]
-    assert "version: 5" in (tmp_path / "second" / "team.yaml").read_text()
+    assert "version: 6" in (tmp_path / "second" / "team.yaml").read_text()
     assert not any(MAP_FILE in note for note in dgorl.open(tmp_path / "second").notes)
 
 

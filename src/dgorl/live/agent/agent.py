@@ -28,7 +28,6 @@ from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, FirstPose, InvalidValue, read_line
 from dgorl.live.agent.silent_peers import find_silent_peers
-from dgorl.live.agent.upgrades import UpgradeCheck
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
@@ -122,7 +121,6 @@ class Agent:
         """Whether the estimator gets fewer measurements during an overload."""
         self._rejected: Counter[str] = Counter()
         self._screen = StreamScreen(self._rejected)
-        self._upgrades = UpgradeCheck()
         self._continuity = Continuity(journal.jumps)
         self._last_message = now
         self._exchanged_at = now
@@ -156,7 +154,6 @@ class Agent:
             began=now,
             before=before,
         )
-        self._gossip.accept_hashes(team.accepted_hashes)
         self._telemetry = TelemetryWriter(team.team, *key, team.configuration_hash, self._signer)
         self._unsent: deque[Sealed] = deque()
         self._update_stamp: float | None = None
@@ -246,7 +243,6 @@ class Agent:
         self.team = team
         self._estimator.extend_team(team)
         self._gossip.extend_team(team.roster, team.configuration_hash)
-        self._gossip.accept_hashes(team.accepted_hashes)
         key = self.robot, self.journal.epoch
         self._telemetry = TelemetryWriter(team.team, *key, team.configuration_hash, self._signer)
 
@@ -455,8 +451,6 @@ class Agent:
     def poll(self, now: float, *, parts: bool = False) -> None:
         """Exchange messages, and start a new epoch if they show that this one has ended."""
         self.exchange(now, parts=parts)
-        for robot, warning in self._upgrades.warnings(self._gossip, self.team.outdated_hash, now):
-            self.warnings.append((warning, {"upgrade": robot}))
         if why := self._gossip.own_epoch.reason_to_renew(now):
             self._start_new_epoch(why, now)
 
@@ -489,7 +483,6 @@ class Agent:
         except JournalError as error:
             self._note_journal_error(error)
         for bundle in [bundle for end in ends for bundle in self._bundler.cut(end, final=final)]:
-            self._upgrades.note_published(bundle)
             self._unsent.append(seal(self._announcer.announce(bundle, self.team, self.latest), self._signer))
             self._sensors.note(self._unsent[-1], now)
         while self._unsent and self._unsent[0].bundle.cut < ends[-1] - self.team.configuration.history:

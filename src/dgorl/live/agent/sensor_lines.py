@@ -37,8 +37,7 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.sensing.fixes import DOCK_SIGMA, LARGEST_HEADING, dock_fix, invalid_fix, project_gnss, variances_of
 from dgorl.sensing.held_fix import HeldFix
-from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of, without_antennas
-from dgorl.sensing.radio import needs_origin
+from dgorl.sensing.kinds import KINDS, Kind, kind_of, relative_position, robots_of
 from dgorl.sensing.screening import invalid_value
 
 LONGEST_LINE = LINE_BYTES.maximum
@@ -236,8 +235,7 @@ def read_line(
     """Parse a line that ``robot`` measured. A position line gives a range and a bearing.
 
     ``team`` holds the names of all robots, beacons and tags. Lines older than ``history`` seconds before ``now`` are
-    refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock. The range of a
-    position names its antennas only if the ``configuration`` needs that, because earlier releases would not use it.
+    refused. ``ahead`` is subtracted from the timestamps to bring them onto the robot's clock.
 
     The lines of the gateway ``world`` name their sender. ``on_unknown_key`` receives a warning for each key that is not
     used, or whose unit is doubtful.
@@ -274,8 +272,6 @@ def read_line(
             measured = _measured(parsed, robot)
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
-    if isinstance(measured, tuple) and not (configuration and needs_origin(configuration, *robots_of(measured[0]))):
-        measured = without_antennas(measured[0]), measured[1]
     first = measured[0] if isinstance(measured, tuple) else measured
     if isinstance(first, Notice):
         _check_time(first.stamp, now, history)

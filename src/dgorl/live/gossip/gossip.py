@@ -22,7 +22,7 @@ Bundles that are too old for any estimate are dropped and are not requested.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from math import inf
 from typing import Literal, NamedTuple
 
@@ -36,7 +36,7 @@ from dgorl.live.gossip.push import Pushes
 from dgorl.live.gossip.sending import Sender
 from dgorl.live.gossip.writer import Digests, MessageWriter, Outgoing
 from dgorl.measurements import ClockReading
-from dgorl.protocol.bundles.bundle import Name, Ranges, Sealed
+from dgorl.protocol.bundles.bundle import Ranges, Sealed
 from dgorl.protocol.bundles.envelope import Reason, Rejected, Rejections
 from dgorl.protocol.bundles.keys import Roster, Signer
 from dgorl.protocol.bundles.wire import LIMITS
@@ -269,10 +269,6 @@ class Gossip:
         self._bundle_store.restore(bundles, accepted, now)
         self._ingress.restore(bundles)
 
-    def accept_hashes(self, hashes: Iterable[bytes]) -> None:
-        """Also accept messages with these hashes of the team file, which older releases compute differently."""
-        self._ingress.accepted_hashes.update(hashes)
-
     def extend_team(self, roster: Roster, configuration: bytes) -> None:
         """Switch to a list of robots with new members, and to the hash ``configuration`` of the new team file.
 
@@ -280,19 +276,10 @@ class Gossip:
         """
         self._writer.roster = self._ingress.roster = self._bundle_store.roster = self._vicinity.roster = roster
         self._writer.configuration = configuration
-        self.accept_hashes([configuration])
+        self._ingress.accepted_hashes.add(configuration)
         self._sender.others = len(roster.robots) - 1
 
     # Queries
-
-    @property
-    def hash_of(self) -> Mapping[str, bytes]:
-        """The hash of the team file that each robot stated in its latest verified message."""
-        return self._ingress.hash_of
-
-    def lacking(self, name: Name, now: float) -> set[str]:
-        """Return the neighbors with a good link that do not report holding the bundle."""
-        return {robot for robot in self._links.with_good_link(now) if not self._neighbors[robot].has(name)}
 
     def live(self, now: float) -> frozenset[str]:
         """Return the robots from which this robot has recently received messages directly."""

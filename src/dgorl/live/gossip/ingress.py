@@ -66,8 +66,6 @@ class Ingress:
         self.robot = robot
         self.roster, self._limits = roster, limits
         self.accepted_hashes = set(hashes)
-        self.hash_of: dict[str, bytes] = {}
-        """The team hash in the latest verified message of each robot."""
         self._stamps: defaultdict[str, MessageStamps] = defaultdict(MessageStamps)
         self._fresh = True
         self._rates: defaultdict[str, tuple[Bucket, Bucket]] = defaultdict(_allowance)
@@ -87,7 +85,6 @@ class Ingress:
         self._stamps[sender].check(message.epoch, message.stamp)
         unverified.verify(self.roster)
         self._stamps[sender].mark(message.epoch, message.stamp)
-        self.hash_of[sender] = message.configuration
         return message
 
     def restore(self, bundles: Sequence[Sealed]) -> None:

@@ -6,14 +6,13 @@ import threading
 from math import inf
 
 import numpy as np
-from msgspec.structs import replace
 
 from dgorl import se2
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.drive_permit import PermitPublisher
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import resolve
-from dgorl.live.ros2.map_pose import MapPose, find_world_pose, read_verdict
+from dgorl.live.ros2.map_pose import MapPose, find_world_pose
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import LARGEST_GAP_S
 from dgorl.live.ros2.pose_keeper import PoseKeeper
@@ -86,8 +85,7 @@ class MapOutputs:
     def take(self, report: Report) -> list[messages.Message]:
         """Follow an estimate, and return the entries of the status on the permit and the transform."""
         is_premature = self._estimated_at == -inf and report.stamp < self._inputs.odometry_since + FIRST_ODOMETRY_S
-        verdict = read_verdict(report)
-        found = None if is_premature else find_world_pose(verdict)
+        found = None if is_premature else find_world_pose(report.world_verdict)
         T_odom_ego = self._inputs.odometry_pose(report.robot, report.stamp)
         with self._lock:
             self._reported_at = self._settings.now()
@@ -101,8 +99,7 @@ class MapOutputs:
                 source = TransformSource.ESTIMATE if is_followed else TransformSource.HELD
             if not self._transform.claim():
                 source = TransformSource.OTHER
-            judged = replace(report, world_verdict=verdict)
-            self._permit.issuer.take(judged, report.updated, steers_by_fixes=source is TransformSource.OTHER)
+            self._permit.issuer.take(report, report.updated, steers_by_fixes=source is TransformSource.OTHER)
         self.publish_due()
         world = report.peers.get(WORLD)
         cause = "" if report.team_pose is not None else f"team frame: {report.team_frame_status}"

@@ -10,44 +10,22 @@ import numpy as np
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
-from dgorl.estimate import TeamFrameStatus, Witness, WorldStatus
-from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
 from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import Step
-from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
 from dgorl.live.ros2.messages import UNKNOWN_VARIANCE, noise_rates
 from dgorl.live.ros2.odometry_frames import Travel
 from dgorl.live.ros2.team_transform import OdomOrigin, find_origin
-from dgorl.live.telemetry.report import Report, Verdict, encode_verdict, estimates_of
-from dgorl.measurements import WORLD
+from dgorl.live.telemetry.report import Verdict
 from dgorl.se2 import Array
-from dgorl.sensing.faults import FIX
 
 STATIONARY = 1e-9
 """A smaller step of the odometry, in meters and radians, adds no noise."""
 _UNKNOWN = np.diag([UNKNOWN_VARIANCE, UNKNOWN_VARIANCE, pi**2 / 3])
-_RELEASED_STATUSES: dict[TeamFrameStatus | None, WorldStatus] = {
-    TeamFrameStatus.INCONSISTENT: WorldStatus.INCONSISTENT,
-    TeamFrameStatus.FIX_DISPUTED: WorldStatus.FIX_DISPUTED,
-}
 
 
-def read_verdict(report: Report) -> Verdict:
-    """Return the verdict on the robot's world pose. For an agent up to release 0.10.0, the other keys give it."""
-    if report.world_verdict is not None:
-        return report.world_verdict
-    status = _RELEASED_STATUSES.get(report.team_frame_status, WorldStatus.USABLE)
-    has_wrong_fixes = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
-    findings = (Finding(Witness.FIXES, Stance.DOUBTS, report.stamp),) if has_wrong_fixes else ()
-    testimony = Testimony(status, report.robot, PoseRecord(findings))
-    team_pose = None if report.team_pose is None else report.team_pose.to_team_pose()
-    world = estimates_of({WORLD: report.peers[WORLD]})[WORLD] if WORLD in report.peers else None
-    return encode_verdict(conclude_verdict(testimony, team_pose, world, team_pose.jumps if team_pose else 0))
-
-
-def find_world_pose(verdict: Verdict) -> Step | None:
+def find_world_pose(verdict: Verdict | None) -> Step | None:
     """Return the robot's pose in the world frame, whatever its status, if it has one."""
-    if verdict.pose is None:
+    if verdict is None or verdict.pose is None:
         return None
     own = verdict.pose.to_team_pose()
     return Step(own.pose, own.tangent_covariance)

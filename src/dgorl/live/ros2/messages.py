@@ -212,9 +212,7 @@ def status(
     counts = {f"rejected: {reason}": count for reason, count in report.rejected.items()}
     counts |= {f"skipped: {reason}": count for reason, count in skipped.items()}
     own_maneuver = _maneuver_values(report.maneuvers.get(report.robot))
-    # An agent of release 0.4.0 reports only the pose.
-    frame = report.team_frame_status or (TeamFrameStatus.VALID if report.team_pose else TeamFrameStatus.NO_REFERENCE)
-    frame = TeamFrameStatus.VALID if report.robot == WORLD else frame
+    frame = TeamFrameStatus.VALID if report.robot == WORLD else report.team_frame_status or TeamFrameStatus.NO_REFERENCE
     is_valid = frame is TeamFrameStatus.VALID
     remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
     verdict = report.world_verdict

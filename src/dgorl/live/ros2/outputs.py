@@ -15,7 +15,7 @@ from dgorl.live.ros2.live_map import TRANSFORMS, resolve
 from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.map_peers import place_on_map
-from dgorl.live.ros2.map_pose import find_world_pose, read_verdict
+from dgorl.live.ros2.map_pose import find_world_pose
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
@@ -74,7 +74,7 @@ class Outputs:
         if self._is_provisional(report.team_pose):
             report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
         further_entries = [] if self.map_outputs is None else self.map_outputs.take(report)
-        world_pose = find_world_pose(read_verdict(report)) if self._settings.is_localizer else None
+        world_pose = find_world_pose(report.world_verdict) if self._settings.is_localizer else None
         report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
         report = without_expired(report, self._settings.now())
         header = messages.header(report.stamp, self._frame)

@@ -139,10 +139,10 @@ class Observer:
         statuses = {each.robot: each.world_status for each in bulletins if each.world_status is not None}
         return {robot: status for robot, status in sorted(statuses.items()) if status is not WorldStatus.USABLE}
 
-    def is_file_stale(self, hashes: Collection[bytes], now: float) -> bool:
-        """Return whether all running agents share one team file, which has none of the observer's ``hashes``."""
+    def is_file_stale(self, own_hash: bytes, now: float) -> bool:
+        """Return whether all running agents share one team file, which is not the observer's."""
         used = {seen.configuration for seen in self.robots.values() if seen.live(now)}
-        return len(used) == 1 and used.isdisjoint(hashes)
+        return len(used) == 1 and own_hash not in used
 
     def take(self, messages: Collection[Received]) -> None:
         """Verify and record received messages."""

@@ -224,7 +224,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     delay: float = 0.0
     """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
     team_frame_status: TeamFrameStatus | None = None
-    """Whether there is a ``team_pose``, or why not. Releases up to 0.4.0 do not report it."""
+    """Whether there is a ``team_pose``, or why not. It is null for the gateway."""
     dead_reckoning: Pose = (0.0, 0.0, 0.0)
     """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
     frame: str | msgspec.UnsetType = msgspec.UNSET
@@ -237,7 +237,7 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     world_position: Peer | None = None
     """The robot's position among surveyed beacons, while it has no ``team_pose``."""
     world_verdict: Verdict | None = None
-    """Whether the robot may drive on its world pose. It is null without a world frame, and up to release 0.10.0."""
+    """Whether the robot may drive on its world pose. It is null without a world frame."""
     permit: Permit | None = None
     """Whether the robot may drive, and how fast. It is null for a tag or the gateway, and up to release 0.12.0."""
     fresh: dict[str, Fresh] = {}

@@ -35,7 +35,7 @@ def snapshot(
         "silent_radios": observer.silent_radios(now),
         "wrong_fixes": {fault.robot: fault.since for fault in observer.wrong_fixes(now)},
         "stopped": {robot: str(status) for robot, status in observer.stopped(now).items()},
-        "stale_team_file": observer.is_file_stale(team.accepted_hashes, now),
+        "stale_team_file": observer.is_file_stale(team.configuration_hash, now),
         "without_heading": sorted({*team.configuration.tags, *team.configuration.beacons}),
         "nameless": nameless or int(observer.nameless > 0),
         "site_map": identify_map(team.configuration),
@@ -70,7 +70,7 @@ def _robot(
     team: TeamFile, seen: Seen, present: bool, clocks: dict[str, tuple[float, float | None]], now: float
 ) -> dict[str, Any]:
     ahead, sigma = clocks.get(seen.robot, (None, None))
-    same = None if seen.configuration is None else seen.configuration in team.accepted_hashes
+    same = None if seen.configuration is None else seen.configuration == team.configuration_hash
     return {
         "present": present,
         "heard_s_ago": None if seen.epoch is None else round(now - seen.last_seen, 2),

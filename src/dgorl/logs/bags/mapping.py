@@ -15,12 +15,7 @@ from dgorl.io.yaml_files import yaml_text
 from dgorl.sensing.kinds import KINDS, Kind
 
 MAP_VERSION = 6
-"""The newest format version of topic map files. Version 1 had no ``version`` key, and its keys keep their meaning.
-
-Version 3 added ``odometry: none`` and ``type: commanded``, and version 4 ``fix``. Version 5 added ``initial_pose``, and
-the ``frame`` and ``child_frame`` of a fix. Version 6 added ``lift``. A map is written in the oldest version from 2 on
-that can hold it.
-"""
+"""The format version of topic map files. A map without the key ``version`` has version 1."""
 
 AMCL_TOPIC = "amcl_pose"
 MAP_FRAME = "map"
@@ -249,24 +244,13 @@ def uses(bag: BagMap, topics: Collection[str]) -> dict[str, str]:
 
 def map_text(bag: BagMap) -> str:
     """Return the topic map as YAML, from which ``map_file.read_map`` restores it."""
-    version = max(map(_version_for, bag.robots.values()), default=2)
-    data: dict[str, Any] = {"version": version} | ({"stamps": bag.stamps} if bag.stamps else {})
+    data: dict[str, Any] = {"version": MAP_VERSION} | ({"stamps": bag.stamps} if bag.stamps else {})
     data["robots"] = {name: _robot(robot) for name, robot in bag.robots.items()}
     if bag.beacons:
         data["beacons"] = {name: None if at is None else list(at) for name, at in bag.beacons.items()}
     for reading in bag.readings:
         data.setdefault(reading.section, {})[reading.topic] = _reading(reading)
     return yaml_text(data)
-
-
-def _version_for(robot: Robot) -> int:
-    if robot.lift:
-        return 6
-    if robot.initial_pose or (robot.fix and (robot.fix.frame or robot.fix.child_frame)):
-        return 5
-    if robot.fix:
-        return 4
-    return 3 if robot.is_tag or (robot.odometry and robot.odometry.type == "commanded") else 2
 
 
 def _robot(robot: Robot) -> dict[str, Any]:

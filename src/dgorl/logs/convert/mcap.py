@@ -25,25 +25,11 @@ from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part, find_unreplayed
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
-from dgorl.measurements import ClockReading, Fix, known_at
-from dgorl.protocol.releases import (
-    is_newer_than_0_4,
-    is_newer_than_0_7,
-    is_newer_than_0_8,
-    is_newer_than_0_9,
-    is_newer_than_0_11,
-)
-from dgorl.sensing.kinds import is_operator_pose, is_position, robots_of
+from dgorl.measurements import ClockReading, known_at
+from dgorl.sensing.kinds import robots_of
 
 FORMAT_VERSION = 8
-"""The newest version of DGORL's MCAP format.
-
-Version 2 added gyro samples, ``gyro_aided`` and per-run settings, and stores only the supplied settings.
-Version 3 added ``nlos_probability``, and version 4 tags and the other settings that release 0.4.0 lacks.
-Version 5 added fixes, saved states and the settings that release 0.7.0 lacks.
-Version 6 added ``by_operator`` and the settings that release 0.8.0 lacks.
-Version 7 added the setting ``site_map``, and version 8 ``simulated_ranges`` and the settings that release 0.11.0 lacks.
-"""
+"""The version of DGORL's MCAP format. ``recorded`` reads the earlier ones too."""
 ABOUT = EXPORT_TOPIC
 TICKS = "/dgorl/ticks"
 LAST = 2**31
@@ -57,7 +43,7 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     If the log was recorded by a live robot, ``live`` names that robot, and ``run_settings`` maps the number of the
     first update after each start of its agent to the settings that it was started with. ``states`` maps it to the
-    saved state that it restored, and ``stops`` maps the number of a part to its ``stop``. Both need version 5.
+    saved state that it restored, and ``stops`` maps the number of a part to its ``stop``.
     ``simulated_ranges`` is present if simulated ranges were added to a recording.
     """
 
@@ -85,7 +71,7 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Wa
         ) from error
 
     _check_times(log)
-    make = MessageFactory(_format_version(log))
+    make = MessageFactory(FORMAT_VERSION)
     with TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder:
         writer = Writer(Path(folder, "bag"), version=9, storage_plugin=StoragePlugin.MCAP)
         writer.set_compression(CompressionMode.STORAGE, CompressionFormat.ZSTD)
@@ -97,24 +83,6 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Wa
                     connections[topic] = writer.add_connection(topic, kind, typestore=make.types)
                 writer.write(connections[topic], at, make.types.serialize_cdr(message, kind))
         Path(folder, "bag", "bag.mcap").replace(path)
-
-
-def _format_version(log: Log) -> int:
-    """Return the oldest format version from 2 on that can hold a log, because more releases read it."""
-    runs = [step.settings for step in (log.live.steps if log.live else ()) if isinstance(step, RunStart)]
-    if any(map(is_newer_than_0_11, (log.configuration, *runs))) or SIMULATED_RANGES in log.notes:
-        return 8
-    if any(map(is_newer_than_0_9, (log.configuration, *runs))):
-        return 7
-    if any(map(is_newer_than_0_8, (log.configuration, *runs))) or any(map(is_operator_pose, log.measurements)):
-        return 6
-    if any(map(is_newer_than_0_7, (log.configuration, *runs))) or any(isinstance(m, Fix) for m in log.measurements):
-        return 5
-    if _find_states(log) or _find_stops(log):
-        return 5
-    if any(map(is_newer_than_0_4, (log.configuration, *runs))) or any(map(is_position, log.measurements)):
-        return 4
-    return 3 if any(getattr(m, "nlos_probability", None) is not None for m in log.measurements) else 2
 
 
 def _find_states(log: Log) -> dict[int, SavedState]:

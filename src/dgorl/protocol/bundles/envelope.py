@@ -76,7 +76,7 @@ def unwrap(data: bytes, largest: int, newest: int = VERSION) -> tuple[bytes, byt
     """
     if len(data) > largest:
         raise Rejected(Reason.TOO_LARGE, f"{len(data)} bytes exceed the limit of {largest}")
-    if (version := stated_version(data)) is not None and not VERSION <= version <= newest:
+    if (version := _stated_version(data)) is not None and not VERSION <= version <= newest:
         raise Rejected(Reason.VERSION, f"format {version} is unknown here; upgrade dgorl on the receiving machine")
     envelope = decode(_envelopes, data)
     if not VERSION <= envelope.version <= newest:
@@ -84,7 +84,7 @@ def unwrap(data: bytes, largest: int, newest: int = VERSION) -> tuple[bytes, byt
     return envelope.signature, envelope.body
 
 
-def stated_version(data: bytes) -> int | None:
+def _stated_version(data: bytes) -> int | None:
     """Return the format version in the first two bytes of an envelope, or None if they hold none."""
     return data[1] if len(data) > 1 and data[0] & 0xF0 == 0x90 and data[1] < 128 else None
 

@@ -18,9 +18,9 @@ integers, and all others as float64. The body is an array of these fields, witho
 18    Fixes: timestamp, x, y, and optionally theta, both sigmas, covariance, antenna and whether an operator has set it
 19    The time of the last motion, with ``motion.stays_when_off``, if the odometry begins at rest
 
-The author's pose in the team frame is appended to the table of timestamps, where earlier releases ignore it. Infinity
-marks the end of the timestamps, and the time of the pose, x, y and theta follow. The reference robot sends its odometry
-pose in every bundle. A world pose is sent every 2 s, and six covariance values follow it.
+The author's pose in the team frame is appended to the table of timestamps. Infinity marks the end of the timestamps,
+and the time of the pose, x, y and theta follow. The reference robot sends its odometry pose in every bundle.
+A world pose is sent every 2 s, and six covariance values follow it.
 """
 
 from __future__ import annotations
@@ -54,7 +54,6 @@ from dgorl.measurements import (
 from dgorl.protocol.bundles.bundle import Bundle, Sealed, segment_epoch
 from dgorl.protocol.bundles.envelope import (
     OVERHEAD,
-    VERSION,
     Reason,
     Rejected,
     decode,
@@ -68,20 +67,8 @@ from dgorl.sensing.kinds import KINDS, Kind, kind_of, robots_of, values_of
 
 PURPOSE = "bundle"
 
-GYRO_VERSION = 2
-"""The format version of bundles with gyro-aided odometry. Other bundles keep version 1, which every release reads."""
-
-NLOS_VERSION = 3
-"""The format version of bundles in which a range has an NLOS probability."""
-
-GATEWAY_VERSION = 4
-"""The format version of the gateway's bundles, which name the tag or beacon that made each measurement."""
-
-FIX_VERSION = 5
-"""The format version of bundles with fixes or with ``moved_at``."""
-
-OPERATOR_VERSION = 6
-"""The format version of bundles with an operator's pose."""
+BUNDLE_VERSION = 6
+"""The format version of bundles. Earlier versions only lack fields, so one decoder reads all of them."""
 
 ROWS = 1024
 """The largest number of rows of one kind in a bundle."""
@@ -209,25 +196,12 @@ _bodies: msgspec.msgpack.Decoder[Body] = msgspec.msgpack.Decoder(_whole)
 
 def seal(bundle: Bundle, signer: Signer) -> Sealed:
     """Encode and sign a bundle."""
-    return Sealed(wrap(PURPOSE, encode(bundle), signer, format_version(bundle)), bundle)
-
-
-def format_version(bundle: Bundle) -> int:
-    """Return the oldest format version that can carry the bundle."""
-    if any(fix.by_operator for fix in bundle.fixes):
-        return OPERATOR_VERSION
-    if bundle.fixes or bundle.moved_at is not None:
-        return FIX_VERSION
-    if bundle.robot == WORLD:
-        return GATEWAY_VERSION
-    if any(values_of(m).nlos_probability is not None for m in bundle.readings):
-        return NLOS_VERSION
-    return GYRO_VERSION if any(row.gyro_aided for row in bundle.odometry) else VERSION
+    return Sealed(wrap(PURPOSE, encode(bundle), signer, BUNDLE_VERSION), bundle)
 
 
 def unwrap_bundle(data: bytes, largest: int) -> tuple[bytes, bytes]:
     """Return the unverified signature and the body of a bundle of any known format version. Raises Rejected."""
-    return unwrap(data, largest, OPERATOR_VERSION)
+    return unwrap(data, largest, BUNDLE_VERSION)
 
 
 def open_sealed(data: bytes, roster: Roster, limits: SizeLimits = LIMITS) -> Sealed:
@@ -390,10 +364,7 @@ def _fix_row(fix: Fix, stamp_index: int) -> list[Any]:
 
 
 def _frame_values(pose: FramePose | None) -> list[float]:
-    """Return the numbers that follow the timestamps: infinity, and then the time, pose and covariance, if any.
-
-    Earlier releases reject a bundle with a new table, but they ignore and relay timestamps to which no row refers.
-    """
+    """Return the numbers that follow the timestamps: infinity, and then the time, pose and covariance, if any."""
     if pose is None:
         return []
     return [inf, *map(short, (pose.stamp, pose.x, pose.y, pose.theta, *(pose.covariance or ())))]

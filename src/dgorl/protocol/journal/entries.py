@@ -11,11 +11,7 @@ from typing import NamedTuple
 import msgspec
 
 from dgorl.protocol.bundles.bundle import Name, Sealed
-from dgorl.protocol.bundles.envelope import stated_version
-from dgorl.protocol.bundles.wire import FIX_VERSION, OPERATOR_VERSION
 from dgorl.protocol.journal.schema import (
-    FIXES_VERSION,
-    OPERATOR_POSE_VERSION,
     THINNED,
     VERSION,
     Kind,
@@ -78,14 +74,9 @@ class Entries:
         body = msgspec.json.encode(run)
         self._database.execute(f"INSERT INTO entries (kind, body) VALUES ({Kind.RUN}, ?)", (body,))
 
-    def version(self) -> int:
-        """Return the journal's format version."""
-        return int(self._database.execute("PRAGMA user_version").fetchone()[0])
-
-    def raise_version(self, version: int) -> None:
-        """Mark the journal as being of at least this format version. Existing entries stay as they are."""
-        if version > self.version():
-            self._database.execute(f"PRAGMA user_version = {version}")
+    def set_version(self) -> None:
+        """Mark the journal as being of the current format version. Existing entries stay as they are."""
+        self._database.execute(f"PRAGMA user_version = {VERSION}")
 
     def set_robots(self, robots: tuple[str, ...]) -> None:
         """Replace the list of the team's robots in the record of the agent's latest start."""
@@ -126,7 +117,6 @@ class Entries:
         """Record an update at ``now`` seconds, and the bundles that the estimator received before it."""
         numbers = [self.number(sealed) for sealed in accepted]
         if is_thinned:
-            self.raise_version(OPERATOR_POSE_VERSION)
             numbers.append(THINNED)
         body = msgspec.msgpack.encode(numbers)
         self._database.execute(f"INSERT INTO entries (kind, now, body) VALUES ({Kind.TICK}, ?, ?)", (now, body))
@@ -226,22 +216,12 @@ class Entries:
         return row[0] if row else 0
 
     def _insert(self, sealed: Entry | Sealed) -> int:
-        if (version := version_for_bundle(sealed.data)) > VERSION:
-            self.raise_version(version)
         number = self._database.execute(
             f"INSERT INTO entries (kind, robot, epoch, sequence, body) VALUES ({Kind.BUNDLE}, ?, ?, ?, ?)",
             (*_name(sealed), sealed.data),
         ).lastrowid
         assert number is not None
         return number
-
-
-def version_for_bundle(data: bytes) -> int:
-    """Return the format version that a journal needs to hold a signed bundle."""
-    stated = stated_version(data)
-    if stated == OPERATOR_VERSION:
-        return OPERATOR_POSE_VERSION
-    return FIXES_VERSION if stated == FIX_VERSION else VERSION
 
 
 def _name(sealed: Entry | Sealed) -> tuple[str, str, int]:

@@ -24,31 +24,11 @@ from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import peek, unwrap_bundle
 from dgorl.protocol.journal.carry_over import carry_over
-from dgorl.protocol.journal.entries import Entries, Entry, RestoredState, version_for_bundle
+from dgorl.protocol.journal.entries import Entries, Entry, RestoredState
 from dgorl.protocol.journal.file import Mark, MarkState, OdometryMark, boot, open_journal
 from dgorl.protocol.journal.pending import Base, PendingBundle, PendingFile, PendingUpdate, Record
-from dgorl.protocol.journal.schema import (
-    FIXES_VERSION,
-    GATEWAY_VERSION,
-    LARGEST_BUNDLE,
-    NEWEST_VERSION,
-    OPERATOR_POSE_VERSION,
-    SITE_MAP_VERSION,
-    TAGS_VERSION,
-    VERSION,
-    JournalError,
-    Run,
-    SensorRecord,
-    hexadecimal,
-)
-from dgorl.protocol.releases import (
-    is_newer_than_0_4,
-    is_newer_than_0_7,
-    is_newer_than_0_8,
-    is_newer_than_0_9,
-    is_newer_than_0_11,
-    without_input_settings,
-)
+from dgorl.protocol.journal.schema import LARGEST_BUNDLE, VERSION, JournalError, Run, SensorRecord, hexadecimal
+from dgorl.protocol.releases import without_input_settings
 
 LIMIT = 256 * 2**20
 """Old entries are deleted when a journal exceeds this many bytes, unless the estimator may still need them."""
@@ -125,7 +105,6 @@ class Journal:
             self._database.execute(f"PRAGMA journal_size_limit = {LOG_LIMIT}")
             self._database.execute(f"PRAGMA cache_size = -{CACHE}")
             self._entries = Entries(self._database)
-            self._version = self._entries.version()
             self._now = self.last = memory.last
             self.known, self.accepted, self.sensors = memory.known, memory.accepted, memory.sensors
             self.jumps = memory.jumps
@@ -163,21 +142,10 @@ class Journal:
         mark = Mark(path)
         try:
             journal = cls(path, mark, robot, roster, keep, limit, synchronous)
-            version = TAGS_VERSION if is_newer_than_0_4(settings) else VERSION
-            if not all(map(roster.is_robot, roster.robots)):
-                version = GATEWAY_VERSION
-            if is_newer_than_0_7(settings):
-                version = FIXES_VERSION
-            if is_newer_than_0_8(settings):
-                version = OPERATOR_POSE_VERSION
-            if is_newer_than_0_9(settings):
-                version = SITE_MAP_VERSION
-            if is_newer_than_0_11(settings):
-                version = NEWEST_VERSION
             keys = roster.public_keys
-            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=version, keys=keys)
+            journal._run = Run(settings, tuple(starts), roster.robots, journal.epoch, version=VERSION, keys=keys)
             with journal._committed("full"):
-                journal._entries.raise_version(version)
+                journal._entries.set_version()
                 journal.state = carry_over(journal._entries.saved(), journal._run)
                 journal._entries.add_run(replace(journal._run, state=journal.state))
         except BaseException:
@@ -350,8 +318,6 @@ class Journal:
         records = [_record(item) for item in (*islice(self._queue, self._buffered, None), *own)]
         if not records:
             return True
-        if max(map(_version_for, records)) > self._version:  # The pending file has no version of its own.
-            return False
         try:
             self._pending.append(records, None if self._buffered else Base(self.epoch, self.newest))
             if own and self._is_durable:
@@ -423,7 +389,6 @@ class Journal:
                 yield
                 self._make_room(0)
                 newest = self._entries.newest()
-                version = self._entries.version()
                 self._database.execute("COMMIT")
             except BaseException:
                 if self._database.in_transaction:
@@ -433,7 +398,6 @@ class Journal:
             raise JournalError(f"{self.path}: cannot be written: {error}") from error
         self._queue.clear()
         self.newest = newest
-        self._version = version
         self._buffered = 0
         self._needs_commit = False
         self._pending.remove()
@@ -444,12 +408,6 @@ def _record(item: Entry | _Tick) -> Record:
         return PendingBundle(item)
     now, accepted, is_thinned = item
     return PendingUpdate(now, tuple(entry.name for entry in accepted), is_thinned)
-
-
-def _version_for(record: Record) -> int:
-    if isinstance(record, PendingBundle):
-        return version_for_bundle(record.entry.data)
-    return OPERATOR_POSE_VERSION if record.is_thinned else VERSION
 
 
 def _broken(state: MarkState | None, epoch: int) -> str:

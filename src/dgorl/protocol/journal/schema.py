@@ -31,24 +31,11 @@ from dgorl.sensing.faults import SensorFault
 APPLICATION = 0x4447_4F52
 """The SQLite application_id of a journal, which spells ``DGOR``."""
 
-VERSION = 2
+VERSION = 8
 """The journal's format version, stored as SQLite's user_version.
 
-In version 2, a run stores only the settings that were supplied, and bundles may contain gyro-aided odometry. The tables
-are those of version 1.
+All versions have the same tables. A run of version 1 stores all settings, and a later one only the supplied ones.
 """
-TAGS_VERSION = 3
-"""The version of a journal in which a run has tags, or another setting that release 0.4.0 lacks."""
-GATEWAY_VERSION = 4
-"""The version of a journal of a team in which a tag or a gateway runs an agent."""
-FIXES_VERSION = 5
-"""The version of a journal with a setting or a bundle format that release 0.7.0 lacks."""
-OPERATOR_POSE_VERSION = 6
-"""The version of a journal with a thinned update, or with a setting or a bundle format that release 0.8.0 lacks."""
-SITE_MAP_VERSION = 7
-"""The version of a journal with the setting ``site_map``."""
-NEWEST_VERSION = 8
-"""The version of a journal with a setting of the height offsets."""
 
 THINNED = 0
 """Among the entry numbers of an update, this says that its bundles were thinned."""
@@ -228,7 +215,7 @@ def facts_of(connection: sqlite3.Connection) -> dict[str, str]:
     Raises JournalError if a newer version of dgorl wrote it.
     """
     (version,) = connection.execute("PRAGMA user_version").fetchone()
-    if version > NEWEST_VERSION:
+    if version > VERSION:
         raise JournalError(f"written by a newer dgorl (journal version {version}); update this one")
     return dict(connection.execute("SELECT name, value FROM facts"))
 

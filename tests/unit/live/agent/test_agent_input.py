@@ -15,11 +15,8 @@ from dgorl import Odometry
 from dgorl.estimate import LearnedParameter
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.json_logs import log_faults
-from dgorl.live.gossip import bundle_store
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.report import Sensors, read_prediction, read_report
-from dgorl.protocol.bundles.envelope import unwrap
-from dgorl.protocol.bundles.wire import unwrap_bundle
 from tests.support.live.bench import Bench
 
 
@@ -41,15 +38,6 @@ def test_peers_receive_fused_odometry_and_no_gyro_samples(bench: Bench) -> None:
     assert {(m.gyro_aided, round(m.omega, 9)) for m in odometry(bench, "r2", "r1")} == {(True, 0.3)}
     assert {(m.gyro_aided, m.omega) for m in odometry(bench, "r1", "r2")} == {(False, 0.1)}
     assert not first.warnings
-
-
-def test_a_peer_that_cannot_read_gyro_aided_odometry_is_named(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    team = bench.team("robots: [r1, r2]")
-    first, _ = bench.start("r1", team), bench.start("r2", team)
-    assert bundle_store.unwrap_bundle is unwrap_bundle
-    monkeypatch.setattr(bundle_store, "unwrap_bundle", unwrap)  # Earlier releases read only version 1.
-    bench.run(21.0, gyro=("r1",))
-    assert [fields for _, fields in first.warnings] == [{"upgrade": "r2"}]
 
 
 def test_a_wide_range_offset_is_logged_once(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:

@@ -28,7 +28,7 @@ def refusal(ingress, stamp=0.0, sender="b", signer="b", epoch=1, payload=None):
         opened = ingress.open(CHANNEL[Digest], sender, payload or write(message, KEYS[signer]), 0.0)
     except Rejected as error:
         return error.reason
-    assert (opened.stamp, ingress.hash_of[sender]) == (stamp, HASH)
+    assert (opened.stamp, opened.configuration) == (stamp, HASH)
     return None
 
 

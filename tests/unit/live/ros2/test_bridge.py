@@ -155,7 +155,9 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path, c
             node.deliver("/odom", message(TYPES, messages.ODOMETRY, values | {"twist.twist.linear.x": 0.5}))
         node.callbacks["/dgorl/r1/moved"](b"")
         running.estimate(replace(report({}), team_frame_status=TeamFrameStatus.NOT_LOCATED).line())
-        running.estimate(replace(report({}), team_pose=own, twist=(0.5, 0.0, 0.0)).line())
+        running.estimate(
+            replace(report({}), team_pose=own, team_frame_status=TeamFrameStatus.VALID, twist=(0.5, 0.0, 0.0)).line()
+        )
     (located,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
     assert (located["header"]["frame_id"], located["child_frame_id"]) == ("team", "r1/base_link")
     assert (located["pose"]["covariance"][35], located["twist"]["twist"]["linear"]["x"]) == (0.01, 0.5)

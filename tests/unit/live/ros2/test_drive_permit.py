@@ -23,7 +23,7 @@ from tests.docs.pages import BLOCK, ROOT
 from tests.support.live.bench import Bench
 from tests.support.ros2.inbox import Inbox
 from tests.unit.live.ros2.test_bridge import FakeNode, report
-from tests.unit.live.ros2.test_localizer import Robot, located, park, seconds, settings_of, withheld
+from tests.unit.live.ros2.test_localizer import Robot, located, park, seconds, settings_of, with_verdict, withheld
 
 PAGE = (ROOT / "docs/how-to/own-bringup.md").read_text("utf-8")
 SOURCE = yaml.safe_load(BLOCK.search(PAGE)["body"])["collision_monitor"]["ros__parameters"]["permit"]
@@ -99,7 +99,7 @@ def test_an_agent_that_is_silent_or_far_behind_stops_the_robot(robot: Robot) -> 
     assert verdict(robot) == "none"
     robot.drive(4.0, 0.0)
     assert verdict(robot) == "late"
-    robot.outputs.publish_estimate(replace(report({}), stamp=robot.now - 7.0, **located(3.0)))
+    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=robot.now - 7.0, **located(3.0))))
     assert verdict(robot) == "late"
     robot.estimate(**located(3.0))
     assert verdict(robot) == "none"
@@ -136,7 +136,7 @@ def test_the_services_revoke_the_permit(tmp_path: Path, service: str) -> None:
     settings = with_values(settings_of(tmp_path, localizer=True, max_sigma=0.7), now=lambda: 11.9)
     with closing(Bridge(settings, node, lambda _: None, subscribe_early=True)) as running:
         node.callbacks[f"/dgorl/r1/{service}"](b"")
-        running.estimate(replace(report({}), **located(3.0)).line())
+        running.estimate(with_verdict(replace(report({}), **located(3.0))).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/status"])
     assert stated_reason(node) == service
 

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
+from dgorl.estimate import TeamFrameStatus
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS
@@ -54,7 +55,8 @@ def test_the_transform_needs_the_world_and_no_other_owner(
 
 @pytest.mark.parametrize(("lost", "level"), [("r1", messages.WARN), ("r2", messages.OK)])
 def test_the_status_names_the_robot_with_wrong_fixes(lost: str, level: int) -> None:
-    own, fault = messages.status(replace(report({}), team_pose=OWN, faults=(wrong_fixes(lost, 3.0),)), {})["status"]
+    located = replace(report({}), team_pose=OWN, team_frame_status=TeamFrameStatus.VALID)
+    own, fault = messages.status(replace(located, faults=(wrong_fixes(lost, 3.0),)), {})["status"]
     assert own["level"] == level
     assert fault["name"] == f"dgorl/r1/sensors/fix/{lost}"
 

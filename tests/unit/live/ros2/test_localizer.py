@@ -13,13 +13,16 @@ from msgspec.structs import replace
 
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
-from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
+from dgorl.estimate import ReasonCode, Status, TeamFrameStatus, Witness, WorldStatus
+from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
+from dgorl.estimator.output import world_verdict
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import NAV2_FRAMES, BridgeSettings, Frames
-from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report
+from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report, encode_verdict, estimates_of
+from dgorl.sensing.faults import FIX
 from tests.support.bags.recorder import odometry
 from tests.support.live.bench import Bench
 from tests.support.ros2.inbox import Inbox
@@ -50,6 +53,21 @@ def withheld(x: float, status: TeamFrameStatus) -> dict[str, Any]:
     return {"peers": {"world": world}, "team_frame_status": status}
 
 
+def with_verdict(line: Report) -> Report:
+    """Add the verdict that an agent sends with such poses and faults, unless the line has one."""
+    if line.world_verdict is not None:
+        return line
+    is_stopped = line.team_frame_status in (TeamFrameStatus.INCONSISTENT, TeamFrameStatus.FIX_DISPUTED)
+    status = WorldStatus(line.team_frame_status) if is_stopped else WorldStatus.USABLE
+    has_wrong_fixes = any(fault.sensor == FIX and fault.robot == line.robot for fault in line.faults)
+    findings = (Finding(Witness.FIXES, Stance.DOUBTS, line.stamp),) if has_wrong_fixes else ()
+    testimony = world_verdict.Testimony(status, line.robot, PoseRecord(findings))
+    team_pose = None if line.team_pose is None else line.team_pose.to_team_pose()
+    world = estimates_of(line.peers).get("world")
+    verdict = world_verdict.conclude_verdict(testimony, team_pose, world, team_pose.jumps if team_pose else 0)
+    return replace(line, world_verdict=encode_verdict(verdict))
+
+
 class Robot:
     """A node's inputs and outputs, on a robot that drives along x."""
 
@@ -75,7 +93,7 @@ class Robot:
                 self.outputs.map_outputs.publish_due()
 
     def estimate(self, **values: Any) -> None:
-        self.outputs.publish_estimate(replace(report({}), stamp=self.now, **values))
+        self.outputs.publish_estimate(with_verdict(replace(report({}), stamp=self.now, **values)))
 
     def transforms(self) -> list[tuple[float, float]]:
         links = (each for message in self.node.published["/tf"] for each in message["transforms"])
@@ -234,7 +252,7 @@ def test_the_bridge_renews_the_transform_by_itself(tmp_path: Path) -> None:
         Inbox().until(lambda _: "/odom" in node.callbacks)
         for tenth in range(90, 121):
             node.deliver("/odom", odometry(TYPES, tenth * 10**8, 0.0, 0.0, 0.0))
-        running.estimate(replace(report({}), **located(3.0)).line())
+        running.estimate(with_verdict(replace(report({}), **located(3.0))).line())
         Inbox().until(lambda _: node.published["/tf"])
         now[0] = 20.0
         Inbox().until(lambda _: seconds(node.published["/tf"][-1]["transforms"][-1]) > 20.0)
@@ -265,7 +283,7 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
         first: Report = bench.reports["r1"]
     assert first.peers["world"].reason_code is ReasonCode.SWITCHED_OFF
     robot = Robot(settings_of(tmp_path, localizer=True), now=first.stamp - 1.0)
-    robot.outputs.publish_estimate(first)
+    robot.outputs.publish_estimate(with_verdict(first))
     assert robot.x_by_tf() == pytest.approx(3.0, abs=0.01)
 
 
@@ -273,7 +291,7 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
 def test_only_the_clock_takes_the_odometry_back(tmp_path: Path, late_s: float) -> None:
     robot = Robot(settings_of(tmp_path), now=199.0)
     robot.outputs.publish_prediction(Prediction("r1", 200.0, {}, **located(3.0)))
-    robot.outputs.publish_estimate(replace(report({}), stamp=200.0 - late_s, **located(1.0)))
+    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=200.0 - late_s, **located(1.0))))
     robot.now = 50.0
     robot.estimate(**located(3.0))
     for topic in ("team_odometry", "autopilot_odometry"):
@@ -286,7 +304,7 @@ def test_only_the_clock_takes_the_odometry_back(tmp_path: Path, late_s: float) -
 def test_the_status_warns_of_lateness(robot: Robot, late_s: float, overloaded: bool, levels: list[int]) -> None:
     robot.drive(5.0)
     late = replace(report({"r2": TRACKED}), stamp=robot.now - late_s, overloaded=overloaded, **located(1.0))
-    robot.outputs.publish_estimate(late)
+    robot.outputs.publish_estimate(with_verdict(late))
     entries = robot.node.published["/dgorl/r1/status"][-1]["status"]
     assert [entry["level"] for entry in entries if not entry["name"].endswith("drive_permit")] == levels
 
@@ -296,5 +314,5 @@ def test_fast_odometry_continues_a_late_estimate(robot: Robot) -> None:
         robot.now += 0.01
         robot.x_in_odom += 0.01 * SPEED
         robot.node.deliver("/odom", odometry(TYPES, round(robot.now * 1e9), robot.x_in_odom, 0.0, 0.0))
-    robot.outputs.publish_estimate(replace(report({}), stamp=robot.now - 9.0, **located(1.0)))
+    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=robot.now - 9.0, **located(1.0))))
     assert robot.x_by_tf() == pytest.approx(1.0 + 9.0 * SPEED)

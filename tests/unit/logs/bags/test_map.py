@@ -150,7 +150,7 @@ def test_maps_of_all_released_versions_mean_the_same(tmp_path: Path, version: st
     (tmp_path / "map.yaml").write_text(version + ROBOTS)
     result = read_map(tmp_path / "map.yaml")
     assert result.robots["b"].antennas == {"5": (0.2, 0.0, 0.3), "6": (-0.2, 0.0, 0.3)}
-    assert map_text(result).startswith("version: 2\n")
+    assert map_text(result).startswith("version: 6\n")
 
 
 @pytest.mark.parametrize(

@@ -149,7 +149,7 @@ def test_a_file_of_format_version_1_is_migrated() -> None:
 
 
 def test_a_newer_format_version_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dgorl.logs.convert.mcap._format_version", lambda _: 98)
+    monkeypatch.setattr("dgorl.logs.convert.mcap.FORMAT_VERSION", 98)
     write_mcap(Log(Path("made"), ("r1", "r2"), (STEP,)), tmp_path / "log.mcap")
     with pytest.raises(LogError, match=r"format version 98.*upgrade DGORL"):
         formats.read(tmp_path / "log.mcap")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from dgorl import se2
@@ -50,7 +48,7 @@ def test_the_last_bundle_holds_odometry_that_would_otherwise_wait() -> None:
     assert len(odometry_of(bundler, 0.5, final=True)) == 1
 
 
-def test_gyro_aided_rows_round_trip_and_only_they_need_format_version_2() -> None:
+def test_gyro_aided_rows_round_trip_and_the_format_version_is_signed() -> None:
     bundler = Bundler("lab", "r1", 1, substep=1.0)
     for k, aided in enumerate((True, True, False, True)):
         bundler.add(Odometry("r1", k / 4, (k + 1) / 4, 1.0, 0.1, gyro_aided=aided))
@@ -59,12 +57,11 @@ def test_gyro_aided_rows_round_trip_and_only_they_need_format_version_2() -> Non
     data = seal(bundle, KEY).data
     assert open_sealed(data, ROSTER).bundle == bundle
     assert sorted((row.start, row.gyro_aided) for row in bundle.odometry) == [(0, 1), (0.5, 0), (0.75, 1), (1, 0)]
-    with pytest.raises(Rejected, match="upgrade"):
+    with pytest.raises(Rejected, match=Reason.VERSION):
         unwrap(data, len(data))  # This is all that a reader of version 1 does.
-    plain = seal(replace(bundle, odometry=tuple(replace(row, gyro_aided=False) for row in bundle.odometry)), KEY).data
-    assert (version_of(data), version_of(plain)) == (2, 1)
+    assert version_of(data) == 6
     with pytest.raises(Rejected, match=Reason.SIGNATURE):
-        open_sealed(plain[:1] + b"\x02" + plain[2:], ROSTER)
+        open_sealed(data[:1] + b"\x02" + data[2:], ROSTER)
 
 
 def test_rows_whose_sum_is_invalid_are_sent_uncomposed() -> None:
