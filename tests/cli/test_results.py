@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import json
-import os
 import shutil
 import signal
 import subprocess
@@ -69,11 +68,8 @@ def test_a_users_file_in_the_way_is_refused_by_name(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("has_manifest", [True, False], ids=["this release", "earlier release"])
-def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_path: Path, has_manifest: bool) -> None:
+def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_path: Path) -> None:
     out = Path(shutil.copytree(results, tmp_path / "out"))
-    if not has_manifest:
-        as_first_release(out)
     user_files = put(out, "figures/photo.png", "figures/error_r2.png", "relative/r2/notes.csv", "live/rover.key")
     assert run(small, "-o", out) == 0
     after = contents(out)
@@ -83,11 +79,9 @@ def test_a_second_run_replaces_only_the_first(small: Path, results: Path, tmp_pa
     assert after.keys() - user_files.keys() == {MANIFEST, *tables, *pairs}
 
 
-def test_an_edited_result_of_an_earlier_release_is_kept(small: Path, results: Path, tmp_path: Path) -> None:
+def test_the_results_of_the_first_release_are_kept(small: Path, results: Path, tmp_path: Path) -> None:
     out = Path(shutil.copytree(results, tmp_path / "out"))
     as_first_release(out)
-    next_day = (out / "summary.json").stat().st_mtime + 86400
-    os.utime(out / "links.csv", (next_day, next_day))
     before = contents(out)
     assert run(small, "-o", out) == 1
     assert contents(out) == before

@@ -57,6 +57,8 @@ def test_the_log_of_an_earlier_release_is_moved_aside(
     tmp_path: Path, comment: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     write_folder(simulate(SMALL), tmp_path / "log", comment)
+    team = tmp_path / "log/team.yaml"
+    team.write_text(team.read_text().replace("version: 6\n", ""))  # Those releases wrote no version.
     (tmp_path / "log-old").mkdir()
     before = contents(tmp_path / "log")
     run(tmp_path / "log")

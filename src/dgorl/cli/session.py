@@ -46,7 +46,6 @@ from dgorl.evaluation.result_folder import (
     TRACE_FILES,
     planned_files,
     smoothed_files,
-    unrecorded_results,
 )
 from dgorl.evaluation.sensors import describe_late_ranges, describe_wrong_settings, list_judged_rows
 from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
@@ -285,7 +284,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     figures: list[Path] = []
     shown_log = crop(log, session.span)
     # The journals that a fleet left in live/ are recordings, and may even be the input of this run.
-    writing = output_folder(session.out, RESULTS, planned=planned, earlier=unrecorded_results, retain=["live/*"])
+    writing = output_folder(session.out, RESULTS, planned=planned, retain=["live/*"])
     with gc_frozen(), writing as folder, _with_live_view(ticks, session) as shown:
         updates = _with_progress(shown, len(ticks), errors)
         if session.trial is not None:

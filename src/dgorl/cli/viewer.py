@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import struct
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -22,8 +21,6 @@ if TYPE_CHECKING:
 
 SIZE_INCHES = 7.0, 6.5
 NON_INTERACTIVE_BACKENDS = ("agg", "cairo", "pdf", "pgf", "ps", "svg", "template")
-_UNRECORDED_PNG_HEADER = b"IHDR" + struct.pack(">II", 1050, 975)
-"""Bytes of the PNG header (its size in pixels) that identify this viewer's images from releases without a manifest."""
 
 
 def view(watcher: Watcher, robot: str | None, every: float, out: Path | None, *, once: bool, patience: float) -> None:
@@ -48,16 +45,8 @@ def view(watcher: Watcher, robot: str | None, every: float, out: Path | None, *,
 
 def _write_image(watcher: Watcher, robot: str | None, out: Path) -> None:
     """Replace the image atomically, so that other programs never read half of it."""
-    with output_file(out, earlier=lambda _: _unrecorded_image(out)) as path, picture(path, *SIZE_INCHES) as figure:
+    with output_file(out) as path, picture(path, *SIZE_INCHES) as figure:
         _draw(figure.add_subplot(), watcher, robot)
-
-
-def _unrecorded_image(path: Path) -> list[Path]:
-    if not path.is_file():
-        return []
-    with path.open("rb") as file:
-        header = file.read(256)
-    return [path] if _UNRECORDED_PNG_HEADER in header and b"Matplotlib" in header else []
 
 
 def _show_window(watcher: Watcher, robot: str | None, every: float) -> None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from dgorl.evaluation import output
 from dgorl.logs.convert.tum import tum_stem
 from dgorl.measurements import WORLD
 
@@ -16,27 +15,16 @@ RESULTS = "results"
 REPORT = "report.html"
 TRACE_FILES = ("innovations.csv", "weights.csv")
 
-_TABLE_HEADERS = {
-    "formation.csv": output.FORMATION_HEADER,
-    "calibration.csv": output.CALIBRATION_HEADER,
-    "events.csv": output.EVENTS_HEADER,
-    "links.csv": output.LINKS_HEADER,
-    "team_frame.csv": output.TEAM_FRAME_HEADER,
-}
+_TABLES = ("formation.csv", "calibration.csv", "events.csv", "links.csv", "team_frame.csv")
 FLOOR_FIGURE = "figures/floor.png"
 _AGENT_SUFFIXES = ("key", "journal", "journal-mark", "jsonl", "log")
-_RELEASE_WITHOUT_MANIFEST = "0.1.0"
-"""The results of a later release lack their manifest only if they were copied, so they may have been edited."""
-_SIGNATURE_BYTES = 1024
-_MAX_WRITING_TIME_S = 600.0
-"""A file that is this much newer than summary.json was not written by the same run, so the user has edited it."""
 
 
 def planned_files(
     egos: Iterable[str], members: Iterable[str], *, with_report: bool = True, has_map: bool = False
 ) -> list[str]:
     """Return the relative paths that a run with these ego robots and team members (robots and beacons) may write."""
-    files, peers = ["summary.json", *_TABLE_HEADERS], [*members, WORLD]
+    files, peers = ["summary.json", *_TABLES], [*members, WORLD]
     if with_report:
         files += [REPORT, "figures/trajectories.png", "figures/calibration.png"]
     if with_report and has_map:
@@ -76,50 +64,6 @@ def log_of(folder: Path) -> Path | None:
         return None
     log = _read_summary(folder).get("log")
     return Path(log) if isinstance(log, str) else folder
-
-
-def unrecorded_results(folder: Path) -> Iterator[Path]:
-    """Yield the result files of an older DGORL release, which did not keep a list of the files that it wrote.
-
-    A file is recognized only if summary.json accounts for its name, it starts like a file of that kind, and it was
-    written at about the same time as summary.json.
-    """
-    summary = _read_summary(folder)
-    try:
-        if summary["versions"]["dgorl"] != _RELEASE_WITHOUT_MANIFEST:
-            return
-        peers = {peer for scores in summary["egos"].values() for peer in scores["peers"]}
-        names = planned_files(summary["egos"], {*summary["robots"], *peers})
-        if _starts_with_text(folder / "live/team.yaml", "team: fleet\n"):
-            names += fleet_files(summary["robots"])
-            names += [f"live/{robot}.journal-{suffix}" for robot in summary["robots"] for suffix in ("wal", "shm")]
-    except (KeyError, TypeError, AttributeError):
-        return
-    finished = (folder / "summary.json").stat().st_mtime + _MAX_WRITING_TIME_S
-    for name in names:
-        path = folder / name
-        if _starts_with_text(path, _signature(name)) and path.stat().st_mtime <= finished:
-            yield path
-
-
-def _signature(name: str) -> str:
-    """Return text that occurs near the start of the result file with this name. It is empty if there is none."""
-    if name.endswith(".png"):
-        return "Matplotlib"
-    if name.endswith(".csv") and "/" in name:
-        return output.HEADER if name.startswith("relative/") else output.HYPOTHESES_HEADER
-    return {REPORT: "<title>DGORL report</title>", "final.json": '{"stamp": ', **_TABLE_HEADERS}.get(name, "")
-
-
-def _starts_with_text(path: Path, text: str) -> bool:
-    """Return whether the path is a readable file that has the text within its first kilobyte."""
-    try:
-        if not path.is_file():
-            return False
-        with path.open("rb") as file:
-            return text.encode() in file.read(_SIGNATURE_BYTES)
-    except OSError:
-        return False
 
 
 def _read_summary(folder: Path) -> dict[str, Any]:

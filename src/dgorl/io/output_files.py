@@ -24,7 +24,7 @@ import shutil
 import signal
 import tempfile
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
 from itertools import count
@@ -37,8 +37,6 @@ MANIFEST_VERSION = 1
 STAGING_PREFIX = ".dgorl-unfinished-"
 CHOOSE_ANOTHER = "choose another path with --out"
 
-FindEarlier = Callable[[Path], Iterable[Path]]
-"""A function that lists the files in a folder that were written by a release that kept no manifest."""
 _Manifest = dict[str, dict[str, list[str]]]
 """Maps the name of an output to its files, and each file's relative path to the checksums that it may have."""
 
@@ -54,7 +52,6 @@ def output_folder(
     name: str,
     *,
     planned: Collection[str] = (),
-    earlier: FindEarlier | None = None,
     retain: Collection[str] = (),
     remedy: str = CHOOSE_ANOTHER,
 ) -> Iterator[Path]:
@@ -65,31 +62,28 @@ def output_folder(
         name: The kind of output, such as ``"results"``. The files last written under this name are replaced or removed.
         planned: Relative paths that the block may write. They are checked at once, so that a conflict is reported
             before a long computation. The files that were really written are checked again at the end.
-        earlier: Recognizes the output of releases that kept no manifest. It is used only if ``name`` has no record.
         retain: Glob patterns of earlier files that are kept unless the block writes them again.
         remedy: The advice that ends an error message.
 
     Raises:
         OutputError: A user's file is in the way, or writing failed. The folder is then unchanged.
     """
-    check_output(folder, name, planned=planned, earlier=earlier, remedy=remedy)
+    check_output(folder, name, planned=planned, remedy=remedy)
     with _staging(folder) as staging:
         (staging / "new").mkdir()
         yield staging / "new"
         with _locked(folder):
-            _publish(staging, folder, name, earlier, retain, remedy)
+            _publish(staging, folder, name, retain, remedy)
 
 
 @contextmanager
-def output_file(
-    path: Path, *, planned: Collection[str] = (), earlier: FindEarlier | None = None, remedy: str = CHOOSE_ANOTHER
-) -> Iterator[Path]:
+def output_file(path: Path, *, planned: Collection[str] = (), remedy: str = CHOOSE_ANOTHER) -> Iterator[Path]:
     """Yield a temporary path with the same file name, and move that file to ``path`` when the block ends.
 
     Files that the block writes beside the temporary path, such as a figure, are moved with it; ``planned`` names them.
     The other arguments and the errors are those of :func:`output_folder`.
     """
-    with output_folder(path.parent, path.name, planned=[path.name, *planned], earlier=earlier, remedy=remedy) as new:
+    with output_folder(path.parent, path.name, planned=[path.name, *planned], remedy=remedy) as new:
         yield new / path.name
 
 
@@ -142,13 +136,12 @@ def check_output(
     name: str,
     *,
     planned: Collection[str] = (),
-    earlier: FindEarlier | None = None,
     remedy: str = CHOOSE_ANOTHER,
 ) -> None:
     """Raise OutputError if :func:`output_folder` would refuse to write the planned files. Nothing is written."""
     _check_is_folder(folder, remedy)
     with reporting_write_errors(folder):
-        _check_conflicts(folder, planned, own_files(folder, name, earlier), remedy)
+        _check_conflicts(folder, planned, own_files(folder, name), remedy)
 
 
 def check_new(path: Path, *, remedy: str = CHOOSE_ANOTHER) -> None:
@@ -160,16 +153,11 @@ def check_new(path: Path, *, remedy: str = CHOOSE_ANOTHER) -> None:
         raise OutputError(f"{path}: this path already exists and is not overwritten; {remedy}")
 
 
-def own_files(folder: Path, name: str, earlier: FindEarlier | None = None) -> dict[str, str]:
+def own_files(folder: Path, name: str) -> dict[str, str]:
     """Return the relative path and checksum of each file that was written under ``name`` and is unchanged since."""
-    recorded = _read_manifest(folder).get(name)
-    if recorded is None:
-        found = earlier(folder) if earlier is not None and folder.is_dir() else ()
-        names = [path.relative_to(folder).as_posix() for path in found]
-    else:
-        names = list(recorded)
-    checksums = {file: _checksum(folder / file) for file in names if _is_regular_file(folder, file)}
-    return {file: checksum for file, checksum in checksums.items() if recorded is None or checksum in recorded[file]}
+    recorded = _read_manifest(folder).get(name, {})
+    checksums = {file: _checksum(folder / file) for file in recorded if _is_regular_file(folder, file)}
+    return {file: checksum for file, checksum in checksums.items() if checksum in recorded[file]}
 
 
 def unused_path(path: Path) -> Path:
@@ -206,16 +194,14 @@ def reporting_write_errors(folder: Path) -> Iterator[None]:
         raise
 
 
-def _publish(
-    staging: Path, folder: Path, name: str, earlier: FindEarlier | None, retain: Collection[str], remedy: str
-) -> None:
+def _publish(staging: Path, folder: Path, name: str, retain: Collection[str], remedy: str) -> None:
     """Move the staged files into ``folder`` in place of those last written under ``name``, or change nothing on
     failure.
     """
     source = staging / "new"
     paths = [path for path in sorted(source.rglob("*")) if path.is_file() and path != source / MANIFEST]
     new = {path.relative_to(source).as_posix(): _checksum(path) for path in paths}
-    old = own_files(folder, name, earlier)
+    old = own_files(folder, name)
     _check_conflicts(folder, new, old, remedy)
     kept = {file: old[file] for file in old if file not in new and any(fnmatchcase(file, glob) for glob in retain)}
     removed = [file for file in old if file not in kept]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +10,6 @@ import pytest
 from dgorl.cli.commands import bench, calibrate, paper
 from dgorl.comparison.bench import baseline
 from dgorl.errors import DgorlError, OutputError, SizeLimitError
-from dgorl.io.output_files import check_output
 
 
 @pytest.fixture
@@ -27,7 +25,7 @@ def test_calibrate_keeps_an_image_of_the_user(
 ) -> None:
     (tmp_path / "lab.png").write_bytes(b"photo")
     if has_earlier_settings:
-        (tmp_path / "lab.yaml").write_text(f"{calibrate.EARLIER_HEADER} to lab\n")
+        (tmp_path / "lab.yaml").write_text("# Fitted by `dgorl calibrate` to lab\n")
     with pytest.raises(OutputError, match=r"lab\.png"):
         calibrate.main(survey)
     assert (tmp_path / "lab.png").read_bytes() == b"photo"
@@ -37,8 +35,6 @@ def test_calibrate_replaces_its_earlier_output_until_the_user_edits_it(
     survey: calibrate.Options, tmp_path: Path
 ) -> None:
     settings = tmp_path / "lab.yaml"
-    settings.write_text(f"{calibrate.EARLIER_HEADER} to lab\n")
-    (tmp_path / "lab.png").write_bytes(b"\x89PNG Software Matplotlib")
     calibrate.main(survey)
     calibrate.main(survey)
     assert (tmp_path / "lab.png").read_bytes() == b"figure"
@@ -54,16 +50,6 @@ def test_paper_refuses_to_overwrite_a_file_before_it_computes(tmp_path: Path, na
     with pytest.raises(OutputError, match=name):
         paper.main(paper.Options(tmp_path))
     assert [path.read_text() for path in tmp_path.rglob("*") if path.is_file()] == ["mine"]
-
-
-def test_paper_recognizes_the_results_of_an_earlier_release(tmp_path: Path) -> None:
-    planned = ["claims.json", "claims.md"]
-    (tmp_path / "claims.md").write_text("# Claims")
-    (tmp_path / "claims.json").write_text(json.dumps({"setting": {"command": "dgorl paper --out out"}}))
-    check_output(tmp_path, "paper", planned=planned, earlier=paper._earlier_output)
-    (tmp_path / "claims.json").write_text("[]")
-    with pytest.raises(OutputError):
-        check_output(tmp_path, "paper", planned=planned, earlier=paper._earlier_output)
 
 
 def test_bench_does_not_overwrite_a_file_that_is_not_a_baseline(tmp_path: Path) -> None:

@@ -85,14 +85,6 @@ def test_retained_files_stay_replaceable(tmp_path):
     assert contents(tmp_path) == {"live/b": "3"}
 
 
-def test_files_of_an_earlier_release_are_recognized_only_without_a_manifest(tmp_path):
-    put(tmp_path, {"a": "old", "b": "old", "c": "mine"})
-    publish(tmp_path, {"a": "1"}, earlier=lambda folder: [folder / "a", folder / "b"])
-    put(tmp_path, {"b": "mine"})
-    publish(tmp_path, {"a": "2"}, earlier=lambda folder: [folder / "a", folder / "b"])
-    assert contents(tmp_path) == {"a": "2", "b": "mine", "c": "mine"}
-
-
 @pytest.mark.parametrize("link", ["sub", "sub/a"])
 def test_symbolic_links_inside_the_folder_are_never_followed(tmp_path, link):
     out = tmp_path / "out"

@@ -29,11 +29,6 @@ from dgorl.io.text import json_line
 from dgorl.logs.log import Log
 from dgorl.plotting.calibration import plot_calibration
 
-EARLIER_HEADER = "# Fitted by `dgorl calibrate`"
-"""The start of a settings file that was written by a release without output manifests."""
-FIGURE_DELAY_S = 60.0
-"""A release without output manifests wrote its figure within this many seconds after the settings file."""
-
 
 @dataclass(frozen=True)
 class Options:
@@ -104,7 +99,7 @@ def write(fits: Sequence[Fit], text: str, path: Path, errors: Console) -> list[t
     Without matplotlib there is no figure, and a hint is printed on ``errors``.
     """
     written = [("Settings", path)]
-    with output_file(path, earlier=lambda _: _earlier_output(path)) as staged:
+    with output_file(path) as staged:
         staged.write_text(text, encoding="utf-8")
         try:
             if any(fit.panels for fit in fits):
@@ -120,20 +115,7 @@ def check_replaceable(path: Path) -> None:
     if path.suffix not in (".yaml", ".yml"):
         raise DgorlError(f"{path}: --out must name a .yaml file")
     planned = [path.name, path.with_suffix(".png").name]
-    check_output(path.parent, path.name, planned=planned, earlier=lambda _: _earlier_output(path))
-
-
-def _earlier_output(path: Path) -> list[Path]:
-    """Return the settings file at ``path`` and its figure if an older DGORL wrote them, so they may be replaced."""
-    if not (path.is_file() and path.read_text("utf-8", "replace").startswith(EARLIER_HEADER)):
-        return []
-    # That release saved its figure with matplotlib right after the settings. Any other image belongs to the user.
-    figure = path.with_suffix(".png")
-    if figure.is_file() and abs(figure.stat().st_mtime - path.stat().st_mtime) < FIGURE_DELAY_S:
-        with figure.open("rb") as file:
-            if b"Matplotlib" in file.read(512):
-                return [path, figure]
-    return [path]
+    check_output(path.parent, path.name, planned=planned)
 
 
 def _plain(fit: Fit) -> dict[str, object]:

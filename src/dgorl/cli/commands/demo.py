@@ -24,7 +24,7 @@ from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_f
 from dgorl.cli.session import Session, run_session
 from dgorl.cli.terminal import terminal
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.result_folder import RESULTS, planned_files, unrecorded_results
+from dgorl.evaluation.result_folder import RESULTS, planned_files
 from dgorl.evaluation.trials import assess_team, count_updates, run_trial
 from dgorl.io.output_files import check_output
 from dgorl.runtime.resources import gc_frozen
@@ -119,7 +119,7 @@ def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
     floor = prepare_floor(scenario, errors)
     members = (*scenario.names, *floor.anchors)
     planned = planned_files(scenario.names, members, with_report=not options.no_report, has_map=True)
-    check_output(out, RESULTS, planned=planned, earlier=unrecorded_results)
+    check_output(out, RESULTS, planned=planned)
     with gc_frozen(), show_progress("driving", 2 * count_updates(scenario), errors) as advance:
         trial = run_trial(SteeredTeam(scenario, floor), advance)
         without_radios = assess_team(SteeredTeam(scenario, floor, have_radios=False), advance)

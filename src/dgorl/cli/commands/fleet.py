@@ -36,7 +36,7 @@ from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import site_map_of
 from dgorl.errors import ConfigurationError, DgorlError, OutputError
 from dgorl.evaluation import output
-from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files, unrecorded_results
+from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files
 from dgorl.io import size_limits
 from dgorl.io.output_files import check_output, output_folder, reporting_write_errors, unused_path
 from dgorl.io.text import json_line
@@ -67,7 +67,7 @@ def main(options: Options) -> None:
     planned += fleet_files(robots)
     # Any reader of a journal leaves an empty write-ahead log beside it. Only one with data must be protected.
     planned += [f"live/{wal.name}" for wal in options.out.glob("live/*.journal-wal") if _holds_data(wal, robots)]
-    check_output(options.out, RESULTS, planned=planned, earlier=unrecorded_results)
+    check_output(options.out, RESULTS, planned=planned)
     errors = terminal(stderr=True)
     if errors.is_terminal:
         duration_s = (fleet.last - fleet.first) / fleet.rate
@@ -200,7 +200,7 @@ def _write_results(
     hints = None if options.no_report else errors
     floor = assess_if_possible(records, floor_map, fleet.log, options.robot_radius, hints)
     about |= {"floor": floor.summarize()} if floor else {}
-    with output_folder(options.out, RESULTS, earlier=unrecorded_results) as folder:
+    with output_folder(options.out, RESULTS) as folder:
         summary = output.write(records, fleet.configuration, about, folder, base=fleet.log.settings())
         final = json.dumps(results.final_of(fleet, checks), ensure_ascii=False, allow_nan=False)
         (folder / "final.json").write_text(final + "\n", encoding="utf-8")

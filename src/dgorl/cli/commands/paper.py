@@ -7,7 +7,6 @@ Examples:
 
 from __future__ import annotations
 
-import json
 import os
 import platform
 from collections.abc import Sequence
@@ -77,7 +76,7 @@ def main(options: Options) -> None:
     _check(options, paper)
     errors = terminal(stderr=True)
     figures: list[Path] = []
-    with output_folder(options.out, "paper", planned=_planned_files(options.sweep), earlier=_earlier_output) as staging:
+    with output_folder(options.out, "paper", planned=_planned_files(options.sweep)) as staging:
         cache = FinishedTrials(options.out / "parts")
         try:
             outcome, sweeps, claims = _measure(options, paper, cache, staging, errors)
@@ -134,18 +133,6 @@ def _planned_files(sweep: bool) -> list[str]:
         *(f"{name}{suffix}.parquet" for name in tables for suffix in ("", "_timings")),
         *(f"figures/{name}.{suffix}" for name in figures for suffix in ("png", "pdf")),
     ]
-
-
-def _earlier_output(folder: Path) -> list[Path]:
-    """Return the files that an older release of ``dgorl paper`` wrote into the folder, so they may be replaced."""
-    try:
-        command = json.loads((folder / "claims.json").read_bytes())["setting"]["command"]
-    except (OSError, ValueError, LookupError, TypeError, RecursionError):
-        return []
-    if not str(command).startswith("dgorl paper"):
-        return []
-    names = _planned_files((folder / "sweeps_timings.parquet").is_file())
-    return [folder / name for name in names if not name.startswith("ranging")]  # Those releases had no such tables.
 
 
 def _measure(
