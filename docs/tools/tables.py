@@ -8,7 +8,6 @@ from pathlib import Path
 
 from dgorl.io import size_limits
 from dgorl.logs import columns, layouts
-from dgorl.runtime.deprecation import MOVED
 
 PAGES = Path(__file__).parents[1] / "reference"
 MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
@@ -49,19 +48,7 @@ def limit_rows() -> Iterator[tuple[str, str]]:
             yield limit.quantity[0].upper() + limit.quantity[1:], f"{limit.maximum:,}"
 
 
-def moved_rows() -> Iterator[tuple[str, str]]:
-    """Yield the old import paths with their replacements."""
-    yield "Old path", "Present path"
-    for old, present in MOVED.items():
-        if old.startswith("dgorl.estimator."):
-            continue
-        if isinstance(present, str):
-            yield f"`{old}`", f"`{present}`"
-        else:
-            yield from ((f"`{old}.{name}`", f"`{path}`") for name, path in present.items())
-
-
-TABLES = {"columns": column_rows, "limits": limit_rows, "moved": moved_rows}
+TABLES = {"columns": column_rows, "limits": limit_rows}
 
 
 def fill_tables(text: str) -> str:

@@ -6,7 +6,7 @@ import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from dgorl.runtime.deprecation import MovedModules as _MovedModules
+from dgorl.runtime.moved_modules import MovedModules as _MovedModules
 
 if TYPE_CHECKING:
     from pathlib import Path

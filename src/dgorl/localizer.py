@@ -16,7 +16,6 @@ from functools import cache, partial
 from numbers import Real
 from threading import RLock
 from typing import NoReturn
-from warnings import warn
 
 import numpy as np
 
@@ -488,16 +487,13 @@ class Localizer:
 
     __reduce__ = _refuse_copy
 
-    def add(self, measurement: Measurement, clock: ClockKey | None = None) -> None:
+    def add(self, measurement: Measurement) -> None:
         """Add a measurement of any robot. The order does not matter, duplicates are ignored, and nothing is computed.
 
         If measurements keep arriving more than 10 s late, they take effect only every 5 s of ``now``.
-        ``clock`` is deprecated. It names the clock of the timestamps, which only a team with estimated clocks uses.
         """
-        if clock is not None:
-            warn("the `clock` argument of Localizer.add is deprecated; use Team.add", DeprecationWarning, stacklevel=2)
         expect(measurement, Measurement, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
-        self.team.add(measurement, clock, check_flag=True)
+        self.team.add(measurement, check_flag=True)
 
     def prepare(self, now: float) -> bool:
         """Do one part of the work that ``update(now)`` needs after a pause, and return whether more parts remain."""

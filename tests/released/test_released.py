@@ -1,4 +1,4 @@
-"""Programs, data and agents of the released versions keep working. ``record.py`` wrote the fixtures."""
+"""Programs of 0.12.0 and the data of all releases keep working. ``record.py`` wrote the fixtures."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ import shutil
 import sqlite3
 import subprocess
 import sys
-import warnings
 import zlib
 from contextlib import closing, suppress
 from dataclasses import MISSING, fields, is_dataclass, replace
@@ -30,7 +29,7 @@ from dgorl.logs.journal import run_configuration
 from dgorl.protocol.bundles.keys import Key
 from dgorl.protocol.journal.file import default_journal, state_journal
 from dgorl.protocol.journal.schema import VERSION
-from dgorl.runtime.deprecation import MOVED
+from dgorl.runtime.moved_modules import MOVED
 from dgorl.runtime.pickles import restorable
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
@@ -56,7 +55,6 @@ DOCUMENTED = {
     ".evaluation.theory.information": "UnobservableMotion Excitation excited sharper measured "
     "NewestPoseInformation TrajectorySampler",
     ".evaluation.theory.structure": "Structure structure spanning_trees lemma_1",
-    ".journal.recompute": "recompute",
     ".live.team_file": "TeamFile",
     ".live.transport.network": "Network",
     ".live.transport.transport": "GOSSIPED WATCHED Received Traffic",
@@ -69,14 +67,10 @@ DOCUMENTED = {
     ".protocol.journal.recompute": "recompute",
     ".replay": "localize Replay Tick",
     ".se2": "Array between compose exp rotation",
-    ".simulation": "Scenario simulate",
     ".simulation.recording": "simulate",
     ".simulation.scenario": "Scenario",
-    ".team.journal_data": "recompute held ranges parse",
-    ".view.chain": "chain",
-    ".window.team_state": "with_bend",
 }
-"""Every import that the README, the manual or the examples of a release showed."""
+"""Every import that the README, the manual or the examples of a release showed, unless 0.12.0 had deprecated it."""
 
 
 @pytest.fixture(params=RELEASES)
@@ -102,17 +96,10 @@ def missing_rows(release: Path, name: str) -> list[dict]:
 
 @pytest.mark.parametrize("module", DOCUMENTED)
 def test_documented_imports_work(module: str) -> None:
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)
-        assert not [name for name in DOCUMENTED[module].split() if not hasattr(import_module(f"dgorl{module}"), name)]
+    assert not [name for name in DOCUMENTED[module].split() if not hasattr(import_module(f"dgorl{module}"), name)]
 
 
-def test_a_moved_import_names_its_replacement() -> None:
-    with pytest.warns(DeprecationWarning, match="use dgorl.chain"):
-        assert import_module("dgorl.view.chain").chain is dgorl.chain
-
-
-@pytest.mark.parametrize("old", [old for old, new in MOVED.items() if isinstance(new, str)])
+@pytest.mark.parametrize("old", MOVED)
 def test_a_moved_module_is_the_present_one(old: str) -> None:
     present = import_module(MOVED[old])
     assert import_module(old) is present
@@ -195,7 +182,7 @@ def test_every_public_class_fills_in_the_fields_that_a_pickle_lacks() -> None:
         assert not lacks_defaults or kind.__setstate__.__module__ == restorable.__module__, kind
 
 
-def test_every_public_class_can_be_pickled_for_the_next_release() -> None:
+def test_every_public_class_can_be_pickled() -> None:
     public = {name for name in dgorl.__all__ if isinstance(getattr(dgorl, name), type)}
     assert {type(pickle.loads(pickle.dumps(each))).__name__ for each in instances()} == public - UNPICKLABLE
 

@@ -53,7 +53,7 @@ def test_importing_the_package_imports_nothing_large() -> None:
     program = "import sys; before = set(sys.modules); import dgorl; print(*set(sys.modules) - before)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     loaded = {name for name in done.stdout.split() if name.partition(".")[0] not in sys.stdlib_module_names}
-    assert loaded == {"dgorl", "dgorl.runtime", "dgorl.runtime.deprecation"}
+    assert loaded == {"dgorl", "dgorl.runtime", "dgorl.runtime.moved_modules"}
 
 
 def test_a_settings_file_overrides_the_base_configuration(tmp_path: Path) -> None:

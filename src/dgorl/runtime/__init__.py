@@ -1,1 +1,1 @@
-"""Services of the Python process: timing, memory, signals, threads, deferred fields and deprecated imports."""
+"""Services of the Python process: timing, memory, signals, threads, deferred fields and old pickles."""

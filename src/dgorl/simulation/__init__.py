@@ -6,17 +6,3 @@ measurements, which ``racks`` obstruct. ``people`` walk about with tags. ``close
 their own estimates. ``floors`` replaces the routes and the racks by an occupancy map. ``radios`` measures ranges one
 instant at a time, for the closed loop on a floor and for ``added_radios``, which equips the robots of a recording.
 """
-
-import warnings
-from typing import Any
-
-import dgorl
-
-
-def __getattr__(name: str) -> Any:
-    """Provide ``Scenario`` and ``simulate`` under their deprecated import path."""
-    if name not in ("Scenario", "simulate"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    message = f"`from dgorl.simulation import {name}` is deprecated. Use `from dgorl import {name}`."
-    warnings.warn(message, DeprecationWarning, stacklevel=2)
-    return getattr(dgorl, name)

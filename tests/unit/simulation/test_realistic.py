@@ -39,12 +39,6 @@ def distances(log: Log, a: str, b: str) -> Array:
     return np.linalg.norm(log.truth[a][:, 1:3] - log.truth[b][:, 1:3], axis=1)
 
 
-def test_the_deprecated_import_path_works_and_warns() -> None:
-    with pytest.warns(DeprecationWarning, match="from dgorl import"):
-        imported = (dgorl.simulation.Scenario, dgorl.simulation.simulate)
-    assert imported == (Scenario, simulate)
-
-
 @pytest.mark.parametrize("route", ["none", *ROUTES])
 @pytest.mark.parametrize("kind", ["differential", "omnidirectional"])
 def test_odometry_without_errors_matches_the_true_motion(route: Any, kind: Any) -> None:
