@@ -67,6 +67,14 @@ def test_wide_offsets_are_found(offsets):
     assert found.offsets == pytest.approx(dict.fromkeys(found.offsets, 0.0) | offsets, abs=0.4)
 
 
+@pytest.mark.parametrize("radios", [("r1", "r2", "r3"), ("r2",)], ids=["all", "one"])
+@pytest.mark.parametrize("seed", [5, 6])
+def test_antenna_delays_that_were_never_set_misplace_nobody_among_three_robots(radios, seed):
+    found = replay(with_offsets(team(3, seed), dict.fromkeys(radios, 77.0)))
+    assert found.wrong == 0
+    assert found.offsets["r2"] == pytest.approx(77.0, abs=1.0)
+
+
 @pytest.mark.parametrize("robots", [2, 3, 5])
 def test_sound_radios_keep_the_narrow_prior(robots):
     found = replay(team(robots, 2))

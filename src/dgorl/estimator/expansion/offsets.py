@@ -30,7 +30,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import WideOffsets, count_shared_radios
+from dgorl.estimator.sensors.wide_offsets import Pair, WideOffsets, count_shared_radios
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.radio import MINIMUM_DISTANCE
@@ -47,6 +47,23 @@ class Weighing(NamedTuple):
     """Whether they also remove much of the misfit, which they do not if another sensor is at fault."""
     variances: Mapping[str, float | None]
     """What each radio's distances need in m² to cover both priors, or None if these give the same distances."""
+
+
+class ShortestRanges(NamedTuple):
+    """Ranges in meters that few fall below. No offset can exceed them."""
+
+    of_team: float
+    excess: Mapping[str, float]
+    """How much longer they are for each radio that is unusually far from all others."""
+
+    def is_unusual(self, name: str) -> bool:
+        """Return whether a radio's ranges are so long that a huge offset is as likely as their distance."""
+        return name in self.excess or self.of_team > STATISTICS.sensors.unusual_range_m
+
+    def guess_offsets(self, pairs: Sequence[Pair]) -> Array:
+        """Return the offsets (p,) of some pairs of radios that make these ranges ordinary distances."""
+        shared = max(self.of_team - SEARCH.usual_shortest_distance_m, self.of_team / 2)
+        return np.array([shared + sum(self.excess.get(name, 0.0) for name in pair) for pair in pairs])
 
 
 def may_be_wide(view: MeasurementView) -> bool:
@@ -70,13 +87,14 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     start = graph.start(solution)
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
-    shortest = _find_shortest_range(coarse)
+    shortest = _find_shortest_ranges(coarse)
     prior = _widen(own, shortest)
+    pairs = [each.robots for each in own.parameters if each.name == OFFSET.name]
     widened = replace(coarse, graph=coarse.graph.with_prior(prior), convex=coarse.convex.with_prior(prior))
     wide = widened.improve(narrow)
     if len(bodies) > 1:
-        guess = max(shortest - SEARCH.usual_shortest_distance_m, shortest / 2)
-        guesses = [np.where(own.is_offset, guess, narrow.values[0])]
+        guesses = [narrow.values[0].copy()]
+        guesses[0][own.is_offset] = shortest.guess_offsets(pairs)
         if np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m:
             guesses.append(wide.values[0])
         for values in guesses:
@@ -88,7 +106,6 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     narrow = _refine(graph, coarse, concatenate_optima(narrow, again))
     wide = _refine(graph.with_prior(prior), coarse, wide)
     gain = float(narrow.cost[0] - wide.cost[0])
-    pairs = [each.robots for each in own.parameters if each.name == OFFSET.name]
     present = sensors.wide_offsets.of_pairs(pairs)
     found = sensors.wide_offsets.fitted_to(dict(zip(pairs, present + wide.values[0, own.is_offset], strict=True)))
     change = float(np.abs(found.of_pairs(pairs) - present).max())
@@ -97,35 +114,51 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     is_large = change >= priors.least_wide_offset_m
     is_multipath = find_coarseness(step.view, step.now) >= priors.coarseness_of_multipath
     wins = is_large and gain >= priors.wide_offset_cost and not is_multipath
-    variances = {name: _cover(error, gain) for name, error in errors.items()}
+    variances = {name: _cover(error, gain, shortest.is_unusual(name)) for name, error in errors.items()}
     is_clear = wins and gain >= SEARCH.explained_share * narrow.cost[0]
     return Weighing(found.unless_narrow(), gain, wins, bool(is_clear), variances)
 
 
-def _cover(error: float, gain: float) -> float | None:
+def _cover(error: float, gain: float, is_unusual: bool) -> float | None:
     """Return the variance in m² that covers a mean square error under the wide prior, which has this gain in nats."""
     priors = STATISTICS.sensors
-    probability = (1.0 + tanh((gain - priors.wide_offset_cost) / 2)) / 2
+    cost = 0.0 if is_unusual else priors.wide_offset_cost
+    probability = (1.0 + tanh((gain - cost) / 2)) / 2
     least, largest = priors.offset_doubts_m
     if error < largest**2:
         return None
-    if gain < priors.least_offset_gain:
+    if gain < priors.least_offset_gain and not is_unusual:
         return 0.0
     return max(min(priors.wide_offset_share * error, largest**2), least**2, probability * error)
 
 
-def _find_shortest_range(coarse: CoarseGraph) -> float:
-    """Return a range in meters that few fall below. No offset that all radios share can exceed it."""
-    (ranges,) = (s.value for s in coarse.graph.window.problem.scalars if s.kind == "range")
-    return float(np.sort(ranges)[len(ranges) // 10])
+def _find_shortest_ranges(coarse: CoarseGraph) -> ShortestRanges:
+    window = coarse.graph.window
+    (ranges,) = (s for s in window.problem.scalars if s.kind == "range")
+    names, of_full_poses = window.robots
+    numbers = of_full_poses[coarse.first]
+    of_team = _lowest_decile(ranges.value)
+    excess = {}
+    for number, name in enumerate(names):
+        own = ranges.value[(numbers[ranges.i] == number) | (numbers[ranges.j] == number)]
+        if len(own) and (longer := _lowest_decile(own) - of_team) > STATISTICS.sensors.unusual_range_m:
+            excess[name] = longer
+    return ShortestRanges(of_team, excess)
 
 
-def _widen(own: OwnCalibration, shortest: float) -> Calibration:
+def _lowest_decile(values: Array) -> float:
+    return float(np.sort(values)[len(values) // 10])
+
+
+def _widen(own: OwnCalibration, shortest: ShortestRanges) -> Calibration:
     """Return the prior with wide offsets, of the team and of each radio. It keeps only what all links share."""
     pairs = [each.robots if each.name == OFFSET.name else () for each in own.parameters]
     of_radio = STATISTICS.sensors.wide_range_offset_m
-    shared = hypot(2 * of_radio, shortest) * own.is_offset
+    shared = hypot(2 * of_radio, shortest.of_team) * own.is_offset
     added = np.outer(shared, shared) + of_radio**2 * count_shared_radios(pairs)
+    for name, excess in shortest.excess.items():
+        alone = np.array([excess if name in pair else 0.0 for pair in pairs])
+        added += np.outer(alone, alone)
     mean = own.expected.values.copy()
     mean[own.is_offset] = mean[own.is_offset].min()
     return Calibration(own.parameters, mean, own.expected.covariance + added)

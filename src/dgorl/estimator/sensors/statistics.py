@@ -183,6 +183,8 @@ class SensorPriors:
     """
     least_offset_gain: float = 0.25  # chosen
     """Wide offsets that gain less are not covered, or a column with good radios would never have a small σ."""
+    unusual_range_m: float = 50.0  # chosen
+    """Few robots are this far from all peers, so an antenna delay that was never set explains it equally well."""
     found_range_offset_m: float = 0.4  # chosen
     """The error of each radio's offset once a wide one has been found."""
     largest_uwb_noise_m: float = 0.3  # chosen

@@ -128,9 +128,14 @@ def _note(doubts: OffsetDoubts, found: Weighing, now: float) -> OffsetDoubts:
 
 
 def _is_confirmed(doubts: OffsetDoubts, found: Weighing, now: float) -> bool:
-    """Return whether offsets have won for long enough. An antenna delay stays, and what only mimics one changes."""
+    """Return whether offsets have won for long enough. An antenna delay stays, and what only mimics one changes.
+
+    No faulty sensor mimics a huge offset of all radios.
+    """
     if not found.wins:
         return False
+    if found.is_clear and found.offsets.is_shared and 2 * found.offsets.typical > STATISTICS.sensors.unusual_range_m:
+        return True
     since = doubts.candidates[next(iter(found.variances))].since
     if_clear, otherwise = SEARCH.offset_confirmation_s
     return now - since >= (if_clear if found.is_clear else otherwise)
