@@ -21,10 +21,11 @@ from dgorl.estimator.expansion.guesses.candidate_graphs import search_from_scrat
 from dgorl.estimator.expansion.guesses.shapes import shapes_of
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
-from dgorl.estimator.expansion.own_calibration import OwnCalibration, without_offsets
+from dgorl.estimator.expansion.own_calibration import OwnCalibration, find_own_calibration, without_offsets
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.calibration.priors import find_coarseness
 from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
+from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.sensors.left_out import LeftOut
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.priors import supplied_sigma
@@ -80,10 +81,12 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     sensors = step.view.sensors
     unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
     step = replace(step, view=step.view.with_sensors(unjudged))
-    graph = hypothesis_graph_of(step.view, with_links(step, solution), bodies, step.now, calibrates=True)
-    own = graph.calibration
+    graph = hypothesis_graph_of(step.view, with_links(step, solution), bodies, step.now)
+    # A wrong height lengthens ranges too, and must not pass for an offset of the radios.
+    own = find_own_calibration(step.view, graph.window, step.now, further=[HEIGHT_OFFSET])
     if own is None or not own.is_offset.any():
         return None
+    graph = replace(graph, calibration=own)
     start = graph.start(solution)
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))

@@ -7,6 +7,7 @@ its factors linearly. Only confirmed robots narrow their prior, so that no doubt
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -93,11 +94,16 @@ def can_calibrate(view: MeasurementView, segments: int) -> bool:
     return bool(view.configuration.calibration) and segments <= SEARCH.max_calibrated_segments
 
 
-def find_own_calibration(view: MeasurementView, window: Window, now: float) -> OwnCalibration | None:
-    """Return the parameters that the hypotheses of a window estimate, or None if they share one calibration."""
+def find_own_calibration(
+    view: MeasurementView, window: Window, now: float, further: Collection[str] = ()
+) -> OwnCalibration | None:
+    """Return the parameters that the hypotheses of a window estimate, or None if they share one calibration.
+
+    ``further`` names kinds of parameters that a search does not need.
+    """
     if not can_calibrate(view, len(window.layout)) or not any(s.kind in _KINDS for s in window.problem.scalars):
         return None
-    found = find_parameters(window, _NAMES, window.problem.initial)
+    found = find_parameters(window, {*_NAMES, *further}, window.problem.initial)
     presumed = view.sensors.presumed_offsets(found.parameters)
     prior = find_search_prior(view, found.parameters, now)
     expected = _narrow_by_learned(Calibration(found.parameters, presumed.values_of(found.parameters), prior), view, now)
