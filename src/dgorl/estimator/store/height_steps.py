@@ -1,8 +1,9 @@
-"""Finds the steps in a robot's heights that it cannot have flown, such as an autopilot's resets."""
+"""Finds what a robot cannot have flown in its heights: steps, as from a reset, and a source that has frozen."""
 
 from __future__ import annotations
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import _core
 from dgorl.se2 import Array
@@ -12,19 +13,36 @@ CONTEXT = 11
 
 _LEAST_ROWS = 4
 """Fewer rows show nothing usual, and their source may still be starting."""
-_NOISE_SIGMAS = 5.0
+_NOISE_SIGMAS = 2.0
 _USUAL_FACTOR = 4.0
 """A change can be this many times the usual one, whether that is a climb or noise that the source has not stated."""
 _SUDDEN_CLIMB_M_S = 3.0
 _ACCELERATION_M_S2 = 10.0
 _RESTART_SHARE = 0.15
 """After a gap, a height that has fallen to this share of the change is that of a source that has restarted."""
+_LEAST_NOISE_M = 0.002
+"""Smoother heights are computed, and may well stay constant."""
 
 
-def find_shifts(rows: Array, known: Array) -> Array:
+def find_frozen(rows: Array, known: NDArray[np.bool_]) -> NDArray[np.bool_]:
+    """Return which rows (N, 3) repeat the last value of a noisy source, as after it has lost its tracking.
+
+    ``known`` holds the answers for the first rows, which stay as they are.
+    """
+    frozen = np.concatenate([known, np.zeros(len(rows) - len(known), bool)])
+    changes = np.diff(rows[:, 1], prepend=np.nan)
+    first = max(len(known), CONTEXT)
+    for k in (first + np.flatnonzero(changes[first:] == 0.0)).tolist():
+        earlier = changes[k - CONTEXT + 1 : k]
+        frozen[k] = frozen[k - 1] or (earlier.all() and np.median(np.abs(np.diff(earlier))) > _LEAST_NOISE_M)
+    return frozen
+
+
+def find_shifts(rows: Array, known: Array, is_frozen: NDArray[np.bool_]) -> Array:
     """Return the sum of the steps (N,) in meters up to each row (N, 3) of timestamp, height and σ.
 
-    ``known`` holds these sums for the first rows, which stay as they are.
+    ``known`` holds these sums for the first rows, which stay as they are. A source that was frozen (N,) has not
+    reported its robot's climb, so it may resume with any change.
     """
     stamps, z, sigma = rows.T
     shifts = np.concatenate([known, np.full(len(rows) - len(known), known[-1] if len(known) else 0.0)])
@@ -35,7 +53,7 @@ def find_shifts(rows: Array, known: Array) -> Array:
     follows_gap = intervals > np.maximum(_core.SHORTEST_HEIGHT_GAP_S, _core.HEIGHT_GAP_FACTOR * np.roll(intervals, 1))
     has_restarted = follows_gap & (np.abs(z) < _RESTART_SHARE * np.abs(changes))
     for k in np.flatnonzero(has_restarted | (np.abs(changes) > possible)).tolist():
-        if k < max(len(known), _LEAST_ROWS):
+        if k < max(len(known), _LEAST_ROWS) or is_frozen[k - 1]:
             continue
         earlier = slice(max(k - CONTEXT, 0), k)
         flown = np.diff(z[earlier] - shifts[earlier])

@@ -8,7 +8,7 @@ from math import inf
 import numpy as np
 
 from dgorl import _core
-from dgorl.estimator.store.height_steps import CONTEXT, find_shifts
+from dgorl.estimator.store.height_steps import CONTEXT, find_frozen, find_shifts
 from dgorl.estimator.store.selection import UNREPORTED, second, select_excess
 from dgorl.estimator.store.tuning import STORE
 from dgorl.measurements import Height, Measurement
@@ -21,7 +21,8 @@ HEIGHT_SIGMA = 0.1
 class Heights:
     """The height measurements of one robot, as sorted rows of timestamp, height and standard deviation.
 
-    If it ``removes_steps``, the heights continue across any step that the robot cannot have flown.
+    If it ``removes_steps``, the heights continue across any step that the robot cannot have flown, and the rows
+    of a frozen source count as a gap.
     """
 
     def __init__(self, robot: str, *, removes_steps: bool = False) -> None:
@@ -30,6 +31,7 @@ class Heights:
         self._rows = np.zeros((0, 3))
         self._shifts = np.zeros(0)
         """The sum of the steps up to each row, in meters."""
+        self._is_frozen = np.zeros(0, bool)
         self.began = inf
         """The time of the first height in seconds, which is kept when that is forgotten."""
 
@@ -55,11 +57,14 @@ class Heights:
         return float(np.nextafter(min(touched) - 1, inf))
 
     def _renew_shifts(self, first: int) -> None:
-        """Sum the steps again from the row ``first`` on."""
+        """Find the steps and the frozen rows again, from the row ``first`` on."""
         context = max(first - CONTEXT, 0)
         renewed = np.zeros(len(self._rows) - context)
+        is_frozen = np.zeros(len(renewed), bool)
         if self._removes_steps:
-            renewed = find_shifts(self._rows[context:], self._shifts[context:first])
+            is_frozen = find_frozen(self._rows[context:], self._is_frozen[context:first])
+            renewed = find_shifts(self._rows[context:], self._shifts[context:first], is_frozen)
+        self._is_frozen = np.concatenate([self._is_frozen[:context], is_frozen])
         self._shifts = np.concatenate([self._shifts[:context], renewed])
 
     def at(self, stamps: Array, until: float) -> tuple[Array, Array]:
@@ -79,21 +84,25 @@ class Heights:
 
     def since(self, stamp: float) -> Array:
         """Return the rows (K, 3) that determine the heights and their gaps from ``stamp`` seconds on."""
-        first = max(int(np.searchsorted(self._rows[:, 0], stamp, "left")) - 2, 0)
-        rows = self._rows[first:].copy()
-        rows[:, 1] -= self._shifts[first:]
+        live = np.flatnonzero(~self._is_frozen)
+        chosen = live[max(int(np.searchsorted(self._rows[live, 0], stamp, "left")) - 2, 0) :]
+        rows = self._rows[chosen]
+        rows[:, 1] -= self._shifts[chosen]
         return rows
 
     def forget(self, before: float) -> None:
         """Drop the measurements before this time, except the last few."""
-        first = max(int(np.searchsorted(self._rows[:, 0], before - 1, "right")) - CONTEXT, 0)
-        self._rows = self._rows[first:]
-        self._shifts = self._shifts[first:]
+        is_kept = np.arange(len(self._rows)) >= np.searchsorted(self._rows[:, 0], before - 1, "right") - CONTEXT
+        is_kept[np.flatnonzero(~self._is_frozen & ~is_kept)[-2:]] = True  # The gap of a frozen source began there.
+        self._rows = self._rows[is_kept]
+        self._shifts = self._shifts[is_kept]
+        self._is_frozen = self._is_frozen[is_kept]
 
     def rewind(self, since: float) -> None:
         """Drop the measurements after this time."""
         self._rows = self._rows[: np.searchsorted(self._rows[:, 0], since, "right")]
         self._shifts = self._shifts[: len(self._rows)]
+        self._is_frozen = self._is_frozen[: len(self._rows)]
         self.began = self.began if self.began <= since else inf
 
 

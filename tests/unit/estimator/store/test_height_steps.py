@@ -17,7 +17,9 @@ def stored(z, stamps=STAMPS):
     return heights.since(-np.inf)[:, 1]
 
 
-@pytest.mark.parametrize("error", [3.0 * (STAMPS > 10), -1.5 * (STAMPS > 10), 5.0 * (STAMPS == 10)])
+@pytest.mark.parametrize(
+    "error", [3.0 * (STAMPS > 10), -1.0 * (STAMPS > 10), -1.5 * (STAMPS > 10), 5.0 * (STAMPS == 10)]
+)
 def test_a_step_that_no_drone_can_fly_is_removed(error):
     np.testing.assert_allclose(stored(CLIMB + error), CLIMB, atol=0.05)
 
@@ -27,6 +29,22 @@ def test_many_spikes_leave_no_lasting_error():
     noisy = CLIMB + random.normal(0.0, 0.05, len(STAMPS))
     spikes = 8.0 * (random.random(len(STAMPS)) < 0.1) * (STAMPS > 1)
     np.testing.assert_allclose(stored(noisy + spikes), CLIMB, atol=0.3)
+
+
+def test_a_frozen_source_leaves_a_gap_whatever_is_forgotten():
+    z = CLIMB + np.random.default_rng(0).normal(0.0, 0.02, len(STAMPS))
+    is_frozen = (STAMPS > 10) & (STAMPS < 25)
+    heights = Heights("r1", removes_steps=True)
+    for stamp, each in zip(STAMPS.tolist(), np.where(is_frozen, z[99], z).tolist(), strict=True):
+        heights.add([Height("r1", stamp, each)])
+        heights.forget(min(stamp, 20.0))
+    np.testing.assert_array_equal(heights.since(20.0)[:, 1], z[~is_frozen][98:])
+    assert heights.newest(24.0)[1] > 1.0
+
+
+def test_a_computed_height_may_stay_constant():
+    z = np.minimum(CLIMB, 4.0)
+    np.testing.assert_array_equal(stored(z), z)
 
 
 def test_a_restart_after_a_gap_is_removed():
