@@ -34,7 +34,7 @@ def find_frozen(rows: Array, known: NDArray[np.bool_]) -> NDArray[np.bool_]:
     first = max(len(known), CONTEXT)
     for k in (first + np.flatnonzero(changes[first:] == 0.0)).tolist():
         earlier = changes[k - CONTEXT + 1 : k]
-        frozen[k] = frozen[k - 1] or (earlier.all() and np.median(np.abs(np.diff(earlier))) > _LEAST_NOISE_M)
+        frozen[k] = frozen[k - 1] or (earlier.all() and np.median(np.abs(np.diff(earlier, 2))) > _LEAST_NOISE_M)
     return frozen
 
 
