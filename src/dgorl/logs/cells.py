@@ -6,8 +6,10 @@ import re
 import unicodedata
 from collections import Counter
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timezone
+from functools import lru_cache
 from math import nan
 from typing import Literal
 
@@ -31,7 +33,9 @@ _WITH_UNIT = re.compile(r"(.*\d) ?([^\d\s]+)")
 
 _CLOCK = r"(\d{1,2}):(\d\d):(\d\d(?:[.,]\d+)?)"
 _TIME_OF_DAY = re.compile(rf"(?:(\d+) days?,? )?{_CLOCK}")
-_LOCAL_DATE = re.compile(rf"(\d{{1,4}})([./-])(\d{{1,2}})\2(\d{{1,4}}),?[ T_/-]{_CLOCK} ?([AP]M)?", re.IGNORECASE)
+_LOCAL_DATE = re.compile(rf"(\d{{1,4}}[./-]\d\d?[./-]\d{{1,4}}),?[ T_/-]{_CLOCK} ?([AP]M)?", re.IGNORECASE)
+_DAY_FORMATS = ("%Y-%m-%d", "%Y/%m/%d", "%Y.%m.%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m-%d-%Y")
+_DATE_ADVICE = "write dates as 2024-01-31T12:00:00.123"
 
 DateKind = Literal["zoned", "local", "time of day"]
 
@@ -127,17 +131,20 @@ def parse_date(cell: str) -> tuple[float, DateKind]:
 
 
 def _local_date(found: re.Match[str]) -> float:
-    first, mark, second, third, hour_text, minute, seconds, half = found.groups()
-    if len(first) == 4:
-        year, month, day = int(first), int(second), int(third)
-    elif len(third) != 4:
-        raise CellError("has a year of two digits; write dates as 2024-01-31T12:00:00.123")
-    elif mark == "." or int(first) > 12 or int(first) == int(second):
-        day, month, year = int(first), int(second), int(third)
-    elif int(second) > 12:
-        month, day, year = int(first), int(second), int(third)
-    else:
-        raise CellError("is ambiguous, because day and month could be swapped; write dates as 2024-01-31T12:00:00.123")
+    day, hour_text, minute, seconds, half = found.groups()
     hour = int(hour_text) % 12 + 12 * (half.upper() == "PM") if half else int(hour_text)
-    whole_minute = datetime(year, month, day, hour, int(minute), tzinfo=timezone.utc).timestamp()
+    whole_minute = _parse_day(day).replace(hour=hour, minute=int(minute), tzinfo=timezone.utc).timestamp()
     return (whole_minute * 1e6 + round(float(seconds.replace(",", ".")) * 1e6)) / 1e6
+
+
+@lru_cache  # strptime is slow, and the rows of a table share a few days.
+def _parse_day(text: str) -> datetime:
+    days = set()
+    for day_format in _DAY_FORMATS:
+        with suppress(ValueError):
+            days.add(datetime.strptime(text, day_format))
+    if not days:
+        raise CellError(f"is no valid date with a year of four digits; {_DATE_ADVICE}")
+    if len(days) > 1:
+        raise CellError(f"is ambiguous, because day and month could be swapped; {_DATE_ADVICE}")
+    return days.pop()

@@ -125,6 +125,7 @@ def test_other_spellings_of_one_row(text: str) -> None:
         "2024-01-31 12:00:00.25 UTC",
         "2024/01/31 12:00:00.25",
         "31.01.2024 12:00:00.25",
+        "31/01/2024 12:00:00.25",
         "1/31/2024 12:00:00.25 PM",
     ],
 )
@@ -132,6 +133,12 @@ def test_dates_become_unix_time(date: str) -> None:
     assert read(f"{HEADER}{date},a,b,3\n").values("t") == [
         datetime(2024, 1, 31, 12, tzinfo=timezone.utc).timestamp() + 0.25
     ]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_table_that_is_cut_inside_a_character_keeps_its_encoding(encoding: str) -> None:
+    cut = f"{HEADER}1,a,Ü1,3\n2,a,Ü1,4\n3,a,Ü".encode(encoding)[:-1]
+    assert rows_of(read(cut)) == [(1, "a", "Ü1", 3), (2, "a", "Ü1", 4)]
 
 
 @pytest.mark.parametrize("marker", ["", "NaN", "n/a", "#DIV/0!", "-nan(ind)", "None", "timeout"])
@@ -149,6 +156,8 @@ def test_markers_are_missing_values(marker: str) -> None:
         (f'{HEADER}1.5,a,b,"3,125"\n', "ranges.csv:2: `range` value `3,125` is ambiguous"),
         ("t;from;to;range\n1,5;a;b;3.125\n", "ranges.csv:2: `range` value `3.125` is ambiguous"),
         (f"{HEADER}01/02/2024 12:00:00,a,b,3\n", "day and month could be swapped"),
+        (f"{HEADER}31.01.24 12:00:00,a,b,3\n", "four digits"),
+        (f"{HEADER}2024-02-30 12:00:00,a,b,3\n", "no valid date"),
         ("t,from,to,range [yd]\n", "ranges.csv:1: the unit `yd` of `range` is unknown"),
         ("t,from,to,range,Range\n", "ranges.csv:1: the column `Range` appears twice"),
         ("Title\nt,from,to,length\n", "ranges.csv:2: the header `t,from,to,length` has no column for `range`"),
