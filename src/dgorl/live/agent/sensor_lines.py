@@ -203,12 +203,11 @@ _AnyLine: Any = Union[
         *_SCALAR_LINES,
     )
 ]
-_lines: msgspec.json.Decoder[_Line] = msgspec.json.Decoder(_AnyLine)
+_CLASSES = {line.__struct_config__.tag: line for line in get_args(_AnyLine)}
 
 SENDER = "from"
 """The key with which a gateway's line names the tag or beacon that made the measurement."""
 _KEYS = {line: frozenset({"type", SENDER, *line.__struct_fields__}) for line in get_args(_AnyLine)}
-_objects = msgspec.json.Decoder(dict[str, Any])
 
 _VALUE_KEYS = {
     "odometry": ("v", "omega"),
@@ -355,21 +354,18 @@ def line_of(measurement: Measurement | Notice, sender: str | None = None) -> byt
 
 def _decode(line: bytes) -> tuple[_Line, dict[str, Any]]:
     """Return the content of a line, and all of its keys with their values."""
-    try:
-        return _lines.decode(line), _objects.decode(line)
-    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-        problem = error
-    # Strict JSON has no NaN or Infinity, but Python's json module writes both, for values and for extra keys alike.
-    try:
+    try:  # Unlike msgspec, json reads the NaN and Infinity that Python drivers write for a failed measurement.
         fields = json.loads(line.decode("utf-8-sig"))
-    except ValueError:
-        raise MeasurementError(str(problem)) from problem
+    except ValueError as error:
+        raise MeasurementError(f"the JSON is malformed or truncated: {error}") from error
+    line_class = _AnyLine
     if isinstance(fields, dict) and isinstance(name := fields.get("type"), str):
+        line_class = _CLASSES.get(name, _AnyLine)  # Converting to the whole union takes ten times as long.
         for key in _VALUE_KEYS.get(name, ()):
             if key in fields and isinstance(fields[key], float | None):
                 _require_valid(name, fields[key])
     try:
-        parsed: _Line = msgspec.convert(fields, _AnyLine)
+        parsed: _Line = msgspec.convert(fields, line_class)
         msgspec.json.encode(parsed)  # The json module also accepts strings that are not valid Unicode.
     except (msgspec.MsgspecError, ValueError, OverflowError) as error:
         raise MeasurementError(str(error)) from error

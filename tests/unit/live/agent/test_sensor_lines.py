@@ -74,7 +74,7 @@ def test_every_line_type_round_trips(line: dict[str, object], measured: object) 
 def test_a_position_is_a_range_and_a_bearing() -> None:
     fields = {"type": "position", "stamp": 0.5, "peer": "r2", "x": 0, "y": 2, "covariance": [0.04, 0, 0.01]}
     distance, bearing = read(fields)
-    assert distance == Range("r1", "r2", 0.5, 2.0, 0.1)
+    assert distance == Range("r1", "r2", 0.5, 2.0, 0.1, from_antenna="body_origin", to_antenna="body_origin")
     assert bearing == Bearing("r1", "r2", 0.5, pi / 2, 0.1)
 
 
