@@ -13,18 +13,14 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError, LogError
+from dgorl.io.setting_types import Metres, coerced, describe_type, hints_of, of_type
 from dgorl.io.size_limits import CANDIDATES, TAGS
 from dgorl.io.text import (
     MAX_COORDINATE_M,
     NAME,
-    Metres,
     as_dict,
     brief,
-    coerced,
-    describe_type,
-    hints_of,
     nearest,
-    of_type,
 )
 from dgorl.io.yaml_files import YamlFile
 from dgorl.occupancy.grid import OccupancyMap

@@ -49,7 +49,7 @@ def test_a_star_import_does_not_shadow_the_builtin_open() -> None:
 
 
 def test_importing_the_package_imports_nothing_large() -> None:
-    """Only the table of old import paths must be loaded at once, because any import or pickle may need it."""
+    """Only the table of moved modules must be loaded at once, because any pickle may need it."""
     program = "import sys; before = set(sys.modules); import dgorl; print(*set(sys.modules) - before)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     loaded = {name for name in done.stdout.split() if name.partition(".")[0] not in sys.stdlib_module_names}

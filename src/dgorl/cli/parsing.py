@@ -16,7 +16,7 @@ import tyro
 from tyro.conf import FlagCreatePairsOff, Positional, UseAppendAction, arg
 from tyro.constructors import ConstructorRegistry, PrimitiveConstructorSpec, PrimitiveTypeInfo
 
-from dgorl.io.text import nearest, of_type, printable
+from dgorl.io.text import nearest, printable
 
 T = TypeVar("T")
 
@@ -143,6 +143,8 @@ def _points(info: PrimitiveTypeInfo) -> PrimitiveConstructorSpec[Any] | None:
         return None
 
     def read(texts: list[str]) -> Any:
+        from dgorl.io.setting_types import of_type  # It loads msgspec, which would slow the start of every command.
+
         if int in get_args(info.type) and re.fullmatch(r"-?\d+", texts[0]):
             return int(texts[0])
         words = re.sub(r"\s*,\s*", ",", texts[0]).replace(";", " ").split()

@@ -1,4 +1,4 @@
-"""Helpers for text that enters or leaves the program: escaping, quoting in messages and setting types.
+"""Helpers for text that enters or leaves the program: escaping, and quoting in messages.
 
 A name or a reason that comes from a file or from the network may contain any character, including terminal escape
 sequences and line breaks. Such text is escaped once, when it is printed.
@@ -11,14 +11,9 @@ import dataclasses
 import difflib
 import json
 import re
-import unicodedata
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
-from functools import cache
-from math import isfinite
-from numbers import Integral, Real
-from types import MappingProxyType, UnionType
-from typing import Any, Literal, NewType, Union, get_args, get_origin, get_type_hints
+from types import MappingProxyType
+from typing import Any
 
 NAME = re.compile(r"(?!world$)\w[\w.-]{0,63}")
 """The valid names of robots and beacons. They are safe to use in CSV rows, file names and network keys."""
@@ -81,119 +76,6 @@ def nearest(word: str, known: Iterable[str]) -> str:
 
 MAX_COORDINATE_M = 1e10
 """The largest accepted coordinate, in meters. A larger one is in another unit or is a typing error."""
-
-Metres = NewType("Metres", float)
-"""The type of a setting that is a coordinate. Its magnitude is at most ``MAX_COORDINATE_M``."""
-
-hints_of = cache(get_type_hints)
-"""Returns the type of each field of a dataclass, and caches the result."""
-
-
-def describe_type(hint: Any) -> str:
-    """Describe the values that a setting of this type accepts, for an error message."""
-    origin, inner = get_origin(hint), get_args(hint)
-    if origin in (Union, UnionType):
-        return " or ".join(describe_type(option) for option in inner)
-    if origin is Literal:
-        return " or ".join(str(option) for option in inner)
-    if origin is tuple:
-        if Ellipsis in inner:
-            return f"a list of {describe_type(inner[0])}"
-        number = f"numbers within ±{MAX_COORDINATE_M:.0e}" if Metres in inner else "numbers"
-        if str in inner:
-            return f"a list of {len(inner)} names"
-        return f"a list of {len(inner)} {number} like {list(range(1, len(inner) + 1))}"
-    words = {float: "a number", bool: "true or false", int: "a whole number", str: "text", type(None): "null"}
-    return f"a number within ±{MAX_COORDINATE_M:.0e}" if hint is Metres else words.get(hint, "a mapping")
-
-
-def of_type(value: Any, hint: Any) -> Any:
-    """Check a setting's value against its type, and return it with NumPy numbers converted to Python numbers.
-
-    Raises TypeError if the value has another type or is not finite.
-    """
-    if hint is float:
-        with suppress(OverflowError):  # An integer can be too large for a float.
-            if isinstance(value, Real) and not isinstance(value, bool) and isfinite(value):
-                return float(value)
-    elif hint is Metres:
-        if abs(metres := of_type(value, float)) <= MAX_COORDINATE_M:
-            return metres
-    elif hint is int:
-        if isinstance(value, Integral) and not isinstance(value, bool):
-            return int(value)
-    elif hint in (bool, str, type(None)):
-        if isinstance(value, hint):
-            return value
-    else:
-        return _of_composed_type(value, get_origin(hint), get_args(hint))
-    raise TypeError
-
-
-def _of_composed_type(value: Any, origin: Any, inner: tuple[Any, ...]) -> Any:
-    if origin in (Union, UnionType):
-        for option in inner:
-            try:
-                return of_type(value, option)
-            except TypeError:
-                continue
-    elif origin is Literal:
-        if isinstance(value, str) and value in inner:
-            return value
-    elif origin is tuple and isinstance(value, list | tuple):
-        hints = inner[:1] * len(value) if Ellipsis in inner else inner
-        if len(value) == len(hints):
-            return tuple(map(of_type, value, hints))
-    raise TypeError
-
-
-_KEYWORDS = {
-    "true": True,
-    "yes": True,
-    "on": True,
-    "false": False,
-    "no": False,
-    "off": False,
-    "null": None,
-    "none": None,
-}
-
-
-def coerced(value: Any, hint: Any) -> Any:
-    """Return YAML data with quoted numbers converted, and with keywords and setting names in their documented case.
-
-    ``hint`` is the expected type, which may be a dataclass of settings. A value that cannot be converted is returned
-    unchanged, so that the usual validation reports it.
-    """
-    origin, inner = get_origin(hint), get_args(hint)
-    if origin in (Union, UnionType):
-        options = (coerced(value, option) for option in inner)
-        return next((option for option in options if option != value), value)
-    if isinstance(value, dict) and dataclasses.is_dataclass(hint):
-        hints = get_type_hints(hint)
-        names = {key: _keyword(key) if _keyword(key) in hints and _keyword(key) not in value else key for key in value}
-        return {names[key]: coerced(item, hints.get(names[key])) for key, item in value.items()}
-    if origin is Mapping:
-        is_mapping = isinstance(value, dict)
-        return {key: coerced(item, inner[1]) for key, item in value.items()} if is_mapping else coerced(value, inner[1])
-    if origin is tuple and isinstance(value, list):
-        return [coerced(item, inner[0]) for item in value]
-    if not isinstance(value, str):
-        return str(value) if hint is str and type(value) is int else value  # YAML reads the name 2 as a number.
-    keyword = _keyword(value)
-    if origin is Literal:
-        return keyword if keyword in inner else value
-    if hint in (bool, type(None)) and keyword in _KEYWORDS and isinstance(_KEYWORDS[keyword], hint):
-        return _KEYWORDS[keyword]
-    if hint in (int, float, Metres):
-        with suppress(ValueError):
-            return int(value) if hint is int else float(value.replace("\N{MINUS SIGN}", "-"))
-    return value
-
-
-def _keyword(text: object) -> str:
-    return re.sub(r"[- ]", "_", unicodedata.normalize("NFKC", str(text)).strip().lower())
-
 
 UNITS = ((1e3, "ms"), (1e6, "µs"), (1e9, "ns"))
 """The time units that are often mistaken for seconds, each as (units per second, symbol)."""

@@ -24,7 +24,8 @@ from dgorl.configuration import (
     supplied_settings,
 )
 from dgorl.errors import ConfigurationError, LogError, MeasurementError
-from dgorl.io.text import as_dict, coerced, nearest
+from dgorl.io.setting_types import coerced
+from dgorl.io.text import as_dict, nearest
 from dgorl.io.yaml_files import YamlFile
 from dgorl.live.gossip.messages import HASH_BYTES
 from dgorl.live.transport.network import Network, read_network

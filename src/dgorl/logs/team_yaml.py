@@ -11,8 +11,9 @@ from typing import Any
 
 from dgorl.configuration import FIX_SETTINGS, Configuration, merge, suggest_setting, tags_in
 from dgorl.errors import ConfigurationError, LogError
+from dgorl.io.setting_types import coerced
 from dgorl.io.size_limits import BEACONS, ROBOTS
-from dgorl.io.text import as_dict, brief, coerced, nearest, quoted
+from dgorl.io.text import as_dict, brief, nearest, quoted
 from dgorl.io.yaml_files import YamlFile, yaml_text
 from dgorl.measurements import LARGEST, valid_name
 from dgorl.occupancy.files import MAP_FILE

@@ -18,7 +18,8 @@ from types import MappingProxyType
 from typing import Any, Literal
 
 from dgorl.errors import ConfigurationError
-from dgorl.io.text import coerced, nearest
+from dgorl.io.setting_types import coerced
+from dgorl.io.text import nearest
 from dgorl.live.transport.transport import NetworkTransport
 from dgorl.runtime.backports import StrEnum
 
