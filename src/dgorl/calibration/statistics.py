@@ -9,13 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import product
 from math import inf
-from statistics import NormalDist
 
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 
 Mask = NDArray[np.bool_]
@@ -51,19 +50,8 @@ def do_differ(values: Sequence[Value]) -> bool:
 
 
 def student(dof: int) -> float:
-    """Return the 97.5 % quantile of Student's t distribution.
-
-    The Cornish-Fisher expansion is accurate to 0.1 % for 4 or more degrees of freedom.
-    """
-    z = NormalDist().inv_cdf(0.975)
-    terms = (
-        z,
-        (z**3 + z) / 4,
-        (5 * z**5 + 16 * z**3 + 3 * z) / 96,
-        (3 * z**7 + 19 * z**5 + 17 * z**3 - 15 * z) / 384,
-        (79 * z**9 + 776 * z**7 + 1482 * z**5 - 1920 * z**3 - 945 * z) / 92160,
-    )
-    return float(sum(term / dof**k for k, term in enumerate(terms)))
+    """Return the 97.5 % quantile of Student's t distribution."""
+    return float(load_scipy("special").stdtrit(dof, 0.975))
 
 
 def jackknife(estimate: Callable[[Mask], Array], stamps: Array) -> tuple[Array, Array]:
@@ -148,14 +136,5 @@ MEAN_ABSOLUTE_ERROR = 0.7912
 
 
 def nonnegative(design: Array, target: Array) -> Array:
-    """Solve nonnegative least squares by trying every subset of the coefficients, of which there must be few."""
-    best, least = np.zeros(design.shape[1]), float(target @ target)
-    for chosen in product((False, True), repeat=design.shape[1]):
-        use = np.array(chosen)
-        if use.any():
-            coefficients = np.linalg.lstsq(design[:, use], target, rcond=None)[0]
-            cost = float(((target - design[:, use] @ coefficients) ** 2).sum())
-            if cost < least and (coefficients >= 0).all():
-                least, best = cost, np.zeros(design.shape[1])
-                best[use] = coefficients
-    return best
+    """Return the coefficients (P,) of a least-squares fit in which none is negative."""
+    return np.asarray(load_scipy("optimize").nnls(design, target)[0])

@@ -12,12 +12,9 @@ from rich.table import Table as RichTable
 from dgorl.cli.terminal import plain_text, print_line, show_activity
 from dgorl.configuration import Configuration
 from dgorl.errors import MissingExtraError
-from dgorl.evaluation.floor import FloorAssessment, assess_floor
+from dgorl.evaluation.floor import FloorAssessment
 from dgorl.evaluation.floor_tables import Table
-from dgorl.evaluation.records import Records
 from dgorl.evaluation.result_folder import FLOOR_FIGURE
-from dgorl.logs.log import Log
-from dgorl.occupancy.grid import OccupancyMap
 from dgorl.plotting.floor import plot_floors
 from dgorl.plotting.page.floor import encode_floor
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
@@ -31,18 +28,6 @@ def prepare_floor(scenario: Scenario, errors: Console) -> Floor:
     for warning in floor.list_warnings():
         print_line(errors, warning)
     return floor
-
-
-def assess_if_possible(
-    records: Records, site_map: OccupancyMap | None, log: Log, radius: float, errors: Console | None
-) -> FloorAssessment | None:
-    """Return the assessment if there is a map. Without SciPy, print to ``errors`` how to install it."""
-    try:
-        return None if site_map is None else assess_floor(records, site_map, log.measurements, radius)
-    except MissingExtraError as error:
-        if errors is not None:
-            print_line(errors, str(error))
-        return None
 
 
 def print_table(table: Table, console: Console) -> None:

@@ -14,7 +14,7 @@ from rich.console import Console
 
 from dgorl.calibration.clear_ranges import find_clear_links, list_world_paths
 from dgorl.cli.advice import POORLY_LOCATED, as_warning
-from dgorl.cli.floor import assess_if_possible, draw_floor
+from dgorl.cli.floor import draw_floor
 from dgorl.cli.progress import show_progress
 from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
@@ -34,7 +34,7 @@ from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.evaluation import output
 from dgorl.evaluation.clear_links import ClearLinks
-from dgorl.evaluation.floor import FloorAssessment
+from dgorl.evaluation.floor import FloorAssessment, assess_floor
 from dgorl.evaluation.links import count_recorded
 from dgorl.evaluation.metrics import is_wrong, wrong_seconds
 from dgorl.evaluation.outages import describe_misplaced_map
@@ -308,7 +308,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
         if (session.site_map or configuration.site_map) and not has_world_frame(records):
             print_line(errors, UNUSED_SITE_MAP)
         with show_activity("writing results", errors):
-            floor = _assess_floor(session, records, floor_map, shown_log, errors)
+            floor = _assess_floor(session, records, floor_map, shown_log)
             about |= {"floor": floor.summarize()} if floor else {}
             summary = output.write(
                 records, configuration, about, folder, count_recorded(shown_log.measurements), session.log.settings()
@@ -319,11 +319,11 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
 
 
 def _assess_floor(
-    session: Session, records: Records, site_map: OccupancyMap | None, log: Log, errors: Console
+    session: Session, records: Records, site_map: OccupancyMap | None, log: Log
 ) -> FloorAssessment | None:
     if session.trial is not None:
         return session.trial.floor
-    return assess_if_possible(records, site_map, log, session.robot_radius, errors if session.with_report else None)
+    return None if site_map is None else assess_floor(records, site_map, log.measurements, session.robot_radius)
 
 
 def _write_report(

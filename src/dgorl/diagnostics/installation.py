@@ -14,7 +14,7 @@ from dgorl.errors import pip_install
 from dgorl.findings import Finding, note, ok, problem
 
 AREA = "install"
-REQUIRED = ("numpy", "PyYAML", "msgspec", "eclipse-zenoh", "cryptography", "tyro", "rich")
+REQUIRED = ("numpy", "scipy", "PyYAML", "msgspec", "eclipse-zenoh", "cryptography", "tyro", "rich")
 OPTIONAL = {
     "matplotlib": "pictures",
     "g2opy": "the solver g2o",

@@ -11,7 +11,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from dgorl import se2
 from dgorl.occupancy.grid import FREE, OccupancyMap
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 
 MOST_CELLS = 25_000_000
@@ -26,7 +26,7 @@ class Clearance:
     """The distances in meters to anything that is not free: occupied cells, unknown cells and the map's outside.
 
     ``is_free`` (rows, columns) has cells with the side ``resolution``, which may differ from the map's. Its outermost
-    cells are a frame around the map. Raises MissingExtraError without SciPy.
+    cells are a frame around the map.
     """
 
     def __init__(self, site_map: OccupancyMap) -> None:

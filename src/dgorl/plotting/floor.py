@@ -16,7 +16,7 @@ from dgorl.evaluation.floor_tables import LISTED_PLACES
 from dgorl.occupancy.grid import FREE, OCCUPIED, UNKNOWN, Cells
 from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.plotting.style import BEACON_MARKER, arrowhead, picture
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:

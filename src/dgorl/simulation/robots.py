@@ -62,7 +62,7 @@ class World:
     troubles: Sequence[Trouble] = ()
     """The outages, power losses and kidnappings."""
     floor: str | Path | None = None
-    """The YAML file of an occupancy map, or ``office``. Its walls lengthen ranges and stop robots. It needs SciPy."""
+    """The YAML file of an occupancy map, or ``office``. Its walls lengthen ranges and stop robots."""
     walls: WallKind = "light"
     """Whether the walls of the floor are ``light`` or ``heavy``."""
     known_starts: bool = False

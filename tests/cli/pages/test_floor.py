@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
 
-from dgorl import DgorlError, Scenario, simulate
+from dgorl import DgorlError, Scenario
 from dgorl.cli.commands import demo, plan
 from dgorl.cli.commands import simulate as simulate_command
 from dgorl.cli.parsing import parse
@@ -107,12 +106,6 @@ def test_robots_in_a_closet_get_a_warning(
     write_map(map_of((2, 0, 2.1, 10)), tmp_path)
     simulate_command.simulate_for(tmp_path / "log", Scenario(floor=tmp_path / MAP_FILE, docks=[dock], steps=2))
     assert ("can reach only" in capsys.readouterr().err) == is_warned
-
-
-def test_a_floor_names_the_missing_package(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "scipy.ndimage", None)
-    with pytest.raises(DgorlError, match="pip install scipy"):
-        simulate(Scenario(floor="office"))
 
 
 @pytest.mark.long

@@ -85,7 +85,6 @@ def test_a_guard_keeps_a_robot_inside_a_boundary() -> None:
 
 
 def test_the_walls_of_a_floor_stop_a_robot_and_lengthen_its_ranges() -> None:
-    pytest.importorskip("scipy")
     starts = {"r1": (3.0, 3.0, pi), "r2": (15.0, 15.0, 0.0)}
     loop = ClosedLoop(starts, floor="office", walls="heavy", range_sigma=0.01)
     steps = list(loop.run({"r1": forward, "r2": lambda _: (0.0, 0.0)}, 10.0))

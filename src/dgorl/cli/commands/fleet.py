@@ -20,7 +20,7 @@ from typing import Any
 from rich.console import Console
 
 from dgorl.cli.fleet_options import Options, check_at_least, parse_events, parse_faults, parse_robot_values
-from dgorl.cli.floor import assess_if_possible, draw_floor
+from dgorl.cli.floor import draw_floor
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs
 from dgorl.cli.session import (
@@ -36,6 +36,7 @@ from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import site_map_of
 from dgorl.errors import ConfigurationError, DgorlError, OutputError
 from dgorl.evaluation import output
+from dgorl.evaluation.floor import assess_floor
 from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files
 from dgorl.io import size_limits
 from dgorl.io.output_files import check_output, output_folder, reporting_write_errors, unused_path
@@ -197,8 +198,8 @@ def _write_results(
     about = describe_input(fleet.log, fleet.configuration, options.initial)
     about |= {"traffic": results.traffic_of(fleet, reports), "checks": results.as_summary(checks)}
     floor_map = site_map or site_map_of(fleet.configuration)
-    hints = None if options.no_report else errors
-    floor = assess_if_possible(records, floor_map, fleet.log, options.robot_radius, hints)
+    measurements = fleet.log.measurements
+    floor = None if floor_map is None else assess_floor(records, floor_map, measurements, options.robot_radius)
     about |= {"floor": floor.summarize()} if floor else {}
     with output_folder(options.out, RESULTS) as folder:
         summary = output.write(records, fleet.configuration, about, folder, base=fleet.log.settings())

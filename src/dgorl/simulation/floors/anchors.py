@@ -8,7 +8,7 @@ import numpy as np
 
 from dgorl.errors import ConfigurationError
 from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 from dgorl.simulation.floors.planner import RoutePlanner
 

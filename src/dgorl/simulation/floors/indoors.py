@@ -7,7 +7,7 @@ from numpy.typing import NDArray
 
 from dgorl.occupancy.clearance import Clearance
 from dgorl.occupancy.grid import OccupancyMap
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.simulation.floors.roadmap import Roadmap
 
 FREE_BORDER_SHARE = 0.75

@@ -10,7 +10,7 @@ from numpy.typing import ArrayLike, NDArray
 from dgorl.errors import ConfigurationError
 from dgorl.occupancy.clearance import Clearance
 from dgorl.occupancy.grid import OccupancyMap
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 from dgorl.simulation.floors.indoors import find_at_border, find_building, has_free_surroundings
 from dgorl.simulation.floors.roadmap import bound_clearance, build_roadmap

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.occupancy.clearance import Clearance
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 
 FINEST_SPACING_M = 0.1

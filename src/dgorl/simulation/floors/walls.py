@@ -15,7 +15,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from dgorl.occupancy.clearance import MOST_CELLS
 from dgorl.occupancy.grid import OCCUPIED, UNKNOWN, OccupancyMap
-from dgorl.runtime.optional_scipy import load_scipy
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 
 WallKind = Literal["light", "heavy"]
@@ -88,7 +88,7 @@ class TypicalWalls:
 
 
 class Walls:
-    """The walls of a map, with materials that ``random`` draws once. Raises MissingExtraError without SciPy."""
+    """The walls of a map, with materials that ``random`` draws once."""
 
     def __init__(self, site_map: OccupancyMap, kind: WallKind, random: np.random.Generator) -> None:
         ndimage = load_scipy("ndimage")
