@@ -1,7 +1,7 @@
 """An addition to each telemetry message: reason codes, velocities, each ranging link's state, and the stalls.
 
-These details travel in a message of their own, just before the telemetry, because older monitors reject telemetry with
-more fields.
+These details travel in a message of their own, just before the telemetry, and only while a monitor listens. Agents and
+monitors of 0.12.0 use this format, and they share a team with this version during an upgrade.
 """
 
 from __future__ import annotations

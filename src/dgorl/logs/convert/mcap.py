@@ -44,7 +44,7 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     If the log was recorded by a live robot, ``live`` names that robot, and ``run_settings`` maps the number of the
     first update after each start of its agent to the settings that it was started with. ``states`` maps it to the
     saved state that it restored, and ``stops`` maps the number of a part to its ``stop``.
-    ``simulated_ranges`` is present if simulated ranges were added to a recording.
+    ``simulated_ranges`` says whether simulated ranges were added to a recording.
     """
 
     robots: tuple[str, ...]
@@ -53,9 +53,9 @@ class About(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     live: str | None = None
     version: int = 1
     run_settings: dict[int, dict[str, Any]] = msgspec.field(default_factory=dict)
-    states: dict[int, SavedState] | msgspec.UnsetType = msgspec.UNSET
-    stops: dict[int, tuple[str, float]] | msgspec.UnsetType = msgspec.UNSET
-    simulated_ranges: bool | msgspec.UnsetType = msgspec.UNSET
+    states: dict[int, SavedState] = msgspec.field(default_factory=dict)
+    stops: dict[int, tuple[str, float]] = msgspec.field(default_factory=dict)
+    simulated_ranges: bool = False
 
 
 def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Watch = iter) -> None:
@@ -112,9 +112,9 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> It
     live = log.live.robot if log.live else None
     steps = log.live.steps if log.live else ()
     runs = {k: as_dict(dict(step.settings)) for k, step in enumerate(steps) if isinstance(step, RunStart)}
-    states = _find_states(log) or msgspec.UNSET
-    stops = _find_stops(log) or msgspec.UNSET
-    simulated_ranges = SIMULATED_RANGES in log.notes or msgspec.UNSET
+    states = _find_states(log)
+    stops = _find_stops(log)
+    simulated_ranges = SIMULATED_RANGES in log.notes
     settings = as_dict(dict(log.configuration))
     about = About(log.robots, starts, settings, live, make.version, runs, states, stops, simulated_ranges)
     yield TimedMessage(

@@ -140,8 +140,6 @@ def _steps(
     ``ticks`` holds one message per update, and ``parts`` holds the numbered batches of measurements. Raises LogError
     for an inconsistent update message.
     """
-    states = about.states or {}
-    stops = about.stops or {}
     steps, first = list[LiveStep](), 0
     for tick in sorted(ticks, key=lambda tick: int(tick.number)):
         admitted = []
@@ -151,12 +149,12 @@ def _steps(
             restored = parts.get(part, [])
             readings = tuple(m for m in restored if isinstance(m, ClockReading))
             measurements = tuple(m for m in restored if not isinstance(m, ClockReading))
-            admitted.append(Part(measurements, (name, epoch) if name else None, readings, stop=stops.get(part)))
+            admitted.append(Part(measurements, (name, epoch) if name else None, readings, stop=about.stops.get(part)))
         first += len(tick.clocks)
         started = (robot, int(tick.started[0])) if len(tick.started) else None
         if tick.number in about.run_settings:
             settings = about.run_settings[tick.number]
-            state = states.get(tick.number)
+            state = about.states.get(tick.number)
             steps.append(RunStart(float(tick.now), tuple(admitted), started, settings=settings, state=state))
         else:
             steps.append(LiveStep(float(tick.now), tuple(admitted), started))

@@ -274,7 +274,7 @@ class Mark:
         return None
 
     def write_odometry(self, epoch: int, marks: Mapping[int, OdometryMark | None]) -> None:
-        """Store the poses for up to two next sequence numbers. Older releases ignore them. Raises JournalError."""
+        """Store the poses for up to two next sequence numbers. Raises JournalError."""
         lines = b"".join(self._encode_odometry(mark, epoch, following) for following, mark in marks.items())
         try:
             os.pwrite(self._file, lines.ljust(2 * MARK_BYTES), MARK_BYTES)
