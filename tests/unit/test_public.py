@@ -131,7 +131,7 @@ def test_every_robot_of_the_team_has_an_estimate(ticks: list[dgorl.Tick]) -> Non
     localizer.add(Range("r1", "r2", 0.1, 4.0, 0.1))
     estimate = localizer.update(0.5)
     assert [estimate[name].status for name in ("r1", "r2", "r3")] == ["tracked", "isolated", "isolated"]
-    assert estimate["r3"].reason == "no data has been received from this robot yet"
+    assert estimate["r3"].reason_code is dgorl.ReasonCode.NO_DATA
     assert not estimate["r1"].pose.any()
     assert "r1" not in estimate
     assert len(estimate) == 2

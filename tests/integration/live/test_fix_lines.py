@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from dgorl import Fix
+from dgorl.findings import Code
 from dgorl.live.agent.agent import Agent
 from dgorl.protocol.bundles.bundle import Bundle
 from dgorl.protocol.bundles.wire import reopen
@@ -126,7 +127,7 @@ def test_degrees_in_place_of_meters_are_reported_and_left_out(robot: Robot) -> N
         robot.send(type="fix", stamp=second, x=48 + 9e-6 * second, y=11)
         robot.drive(1, 1)
     assert len(robot.fixes()) == 2
-    assert any("degrees instead of meters" in fault.what for fault in robot.agent.estimate(6).faults)
+    assert any(fault.code is Code.FIX_IN_DEGREES for fault in robot.agent.estimate(6).faults)
 
 
 def test_the_time_of_the_last_motion_survives_a_restart(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import pytest
 from dgorl import Configuration, Displacement, Localizer, Range, Status, se2
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
+from dgorl.estimate import ReasonCode
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Log
 from dgorl.replay import replay
@@ -60,7 +61,7 @@ def test_two_antennas_leave_a_flip_ambiguity_about_their_baseline() -> None:
     localizer, truth = localizer_and_truth(stationary_log(2))
     peer = localizer.update(END)["r2"]
     assert peer.status is Status.AMBIGUOUS
-    assert "antennas on one line fit on both sides" in peer.reason
+    assert peer.reason_code is ReasonCode.COLLINEAR_ANTENNAS
     image = truth * [-1.0, 1.0, -1.0]  # the antennas are on the y axis
     for expected in (truth, image):
         error = [

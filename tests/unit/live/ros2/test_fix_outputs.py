@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from dgorl.estimate import TeamFrameStatus
+from dgorl.findings import Code
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS
@@ -87,7 +88,7 @@ def test_a_missing_transform_is_a_fault_until_it_arrives(tmp_path: Path) -> None
     for each in slam(corrections=0):
         now[0] += 1.0
         node.deliver("/tf", each.message)
-    assert any("no transform on /tf leads from `map`" in fault.advice for fault in inputs.faults())
+    assert any(fault.code is Code.FIX_MISSING and "from `map`" in fault.advice for fault in inputs.faults())
     for each in slam():
         node.deliver("/tf", each.message)
     assert not any("no transform" in fault.advice for fault in inputs.faults())
