@@ -7,17 +7,26 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from io import BufferedReader, BytesIO, TextIOWrapper
+from math import inf
 from pathlib import Path
+
+from charset_normalizer import CharsetMatch, from_bytes
 
 from dgorl.errors import LogError
 
 _CONTENTS = ContextVar[dict[Path, bytes] | None]("pipe_contents", default=None)
-_BYTE_ORDER_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
+_CODECS = {
+    "utf_8": "utf-8-sig",
+    "utf_16": "utf-16",
+    "utf_16_le": "utf-16-le",
+    "utf_16_be": "utf-16-be",
+    "utf_32": "utf-32",
+    "latin_1": "windows-1252",
+}
+"""The codec for each encoding that may be detected. Latin-1 stands for Windows-1252, because any bytes fit it."""
+_SAMPLE_BYTES = 2**18
+_CUT_END = bytes([0, *range(128, 256)])
+"""A power loss leaves zeros, and perhaps the beginning of a character."""
 _BINARY_FORMATS = {
     b"PK\x03\x04": "a spreadsheet or a ZIP archive; export it as CSV or unpack it",
     b"\xd0\xcf\x11\xe0": "a spreadsheet; export it as CSV",
@@ -51,16 +60,24 @@ def open_input(path: Path) -> BufferedReader:
 
 
 @contextmanager
-def open_text(path: Path) -> Iterator[TextIOWrapper]:
-    """Open a text file in UTF-8, UTF-16 or UTF-32. Bytes that are not valid UTF-8 are read as Windows-1252.
+def open_text(path: Path, *, may_be_cut: bool = False) -> Iterator[TextIOWrapper]:
+    """Open a text file in UTF-8, UTF-16, UTF-32 or Windows-1252. A file that ``may_be_cut`` can end inside a character.
 
-    Raises OSError, and LogError for a known binary format.
+    Raises OSError, and LogError for a known binary format or for bytes that do not fit the file's encoding.
     """
-    with open_input(path) as file:
-        encoding = _encoding_of(path, file.peek(32))
-        errors = "dgorl-windows-1252" if encoding == "utf-8-sig" else "replace"
-        with TextIOWrapper(file, encoding, errors) as text:
-            yield text
+    with open_input(path) as opened, BufferedReader(opened, _SAMPLE_BYTES) as file:
+        start = file.peek()
+        for signature, what in _BINARY_FORMATS.items():
+            if start.startswith(signature):
+                raise LogError(path, None, f"this is not a text file: it is {what}")
+        encoding = _detect_encoding(start)
+        try:
+            with TextIOWrapper(file, encoding, "dgorl-cut-end" if may_be_cut else "strict") as text:
+                yield text
+        except UnicodeDecodeError as error:
+            before = error.object[max(error.start - 20, 0) : error.end]
+            what = f"the text {before!r} does not fit the file's encoding, {encoding.removesuffix('-sig').upper()}"
+            raise LogError(path, None, f"{what}; correct it, or save the file as UTF-8") from error
 
 
 def read_text(path: Path) -> str:
@@ -69,23 +86,23 @@ def read_text(path: Path) -> str:
         return file.read()
 
 
-def _as_windows_1252(error: UnicodeError) -> tuple[str, int]:
-    if not isinstance(error, UnicodeDecodeError):
+def _detect_encoding(start: bytes) -> str:
+    sample = start.rstrip(_CUT_END)
+    sample += bytes(-len(sample) % 4)  # UTF-16 and UTF-32 need whole units.
+    matches = from_bytes(sample, cp_isolation=list(_CODECS), threshold=inf, preemptive_behaviour=False)
+    # The library's own ranking is made for prose, and takes a UTF-8 table with the robot `Ü1` for Windows-1252.
+    return _CODECS[max(matches, key=_measure_ascii_share).encoding]
+
+
+def _measure_ascii_share(match: CharsetMatch) -> float:
+    text = str(match)
+    return len(text.encode("ascii", "ignore").replace(b"\0", b"")) / max(len(text), 1)
+
+
+def _replace_cut_end(error: UnicodeError) -> tuple[str, int]:
+    if not isinstance(error, UnicodeDecodeError) or any(error.object[error.end :]):
         raise error
-    return error.object[error.start : error.end].decode("cp1252", "replace"), error.end
+    return "\N{REPLACEMENT CHARACTER}", error.end
 
 
-codecs.register_error("dgorl-windows-1252", _as_windows_1252)
-
-
-def _encoding_of(path: Path, start: bytes) -> str:
-    for signature, what in _BINARY_FORMATS.items():
-        if start.startswith(signature):
-            raise LogError(path, None, f"this is not a text file: it is {what}")
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if start.startswith(mark):
-            return encoding
-    even, odd = start[0:8:2], start[1:8:2]
-    if len(start) >= 8 and any(even) != any(odd):
-        return "utf-16-le" if any(even) else "utf-16-be"
-    return "utf-8-sig"
+codecs.register_error("dgorl-cut-end", _replace_cut_end)

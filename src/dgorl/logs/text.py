@@ -44,7 +44,7 @@ def lines_of(path: Path) -> Generator[str, None, None]:
 def line_blocks(path: Path) -> Generator[list[str], None, None]:
     """Yield the lines of :func:`lines_of` in lists, which is faster than one by one."""
     try:
-        with open_text(path) as text:
+        with open_text(path, may_be_cut=True) as text:
             longest, number = LINE_BYTES.maximum, 0
             # A block is shorter than the limit, so only its last line can be too long.
             while block := text.read(min(_BLOCK_CHARACTERS, longest)):
