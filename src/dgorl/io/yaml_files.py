@@ -18,7 +18,7 @@ from dgorl.io.text import quoted
 class YamlFile:
     """Reads a YAML file. ``data`` is its content, and ``lines`` holds the line of each dotted key.
 
-    A file that ``is_lenient`` may have no-break spaces and capitals in its top-level keys, and its names stay text.
+    A file that ``is_lenient`` may have no-break spaces, and its names stay text.
     If it ``allows_duplicates``, the last value of a key counts. Raises LogError with the line and the cause.
     """
 
@@ -30,7 +30,7 @@ class YamlFile:
         except PlainYamlError as error:
             raise LogError(path, error.line, str(error)) from error
         if is_lenient and isinstance(root, yaml.MappingNode):
-            self.data = _construct_leniently(root)
+            self.data = _construct_with_names(root)
         self.lines: dict[str, int] = {}
         for key, line in _list_keys(root):
             if key in self.lines and not allows_duplicates:
@@ -78,7 +78,7 @@ class _Plain(yaml.SafeLoader):
         node = super().compose_node(parent, index)
         self._depth -= 1
         if isinstance(node, yaml.ScalarNode) and not node.value.isascii():
-            try:  # JSON escapes a character above U+FFFF as a surrogate pair, which PyYAML does not join.
+            try:  # Stored calibrations escape a character above U+FFFF as a surrogate pair, which PyYAML does not join.
                 node.value = node.value.encode("utf-16", "surrogatepass").decode("utf-16")
             except UnicodeDecodeError:
                 what = "an escape from \\ud800 to \\udfff is only half of a character; write the character itself"
@@ -153,10 +153,10 @@ def _read_text(path: Path) -> str:
     return text.rstrip("\0\x1a")  # A power loss leaves zeros at the end, and old editors leave Ctrl-Z.
 
 
-def _construct_leniently(root: yaml.MappingNode) -> Any:
-    """Convert a document to Python data, with its top-level keys in lowercase.
+def _construct_with_names(root: yaml.MappingNode) -> Any:
+    """Convert a document to Python data, in which all keys and the items of ``robots`` stay text.
 
-    All keys and the items of ``robots`` stay text. YAML would turn the name ``01`` or ``no`` into a number or boolean.
+    YAML would turn the name ``01`` or ``no`` into a number or boolean.
     """
 
     def keep_as_text(node: yaml.Node) -> None:
@@ -170,7 +170,6 @@ def _construct_leniently(root: yaml.MappingNode) -> Any:
 
     visit(root)
     for key, value in root.value:
-        key.value = str(key.value).lower()
         if key.value == "robots" and isinstance(value, yaml.SequenceNode):
             for item in value.value:
                 keep_as_text(item)

@@ -37,9 +37,9 @@ def test_a_missing_key_is_reported_at_its_nearest_parent(path: Path) -> None:
 
 
 def test_only_a_lenient_file_keeps_names_as_text(path: Path) -> None:
-    path.write_text("Robots: [01, no]\nstart: {01: 1}\n")
+    path.write_text("robots: [01, no]\nstart: {01: 1}\n")
     assert YamlFile(path, is_lenient=True).data == {"robots": ["01", "no"], "start": {"01": 1}}
-    assert YamlFile(path).data == {"Robots": [1, False], "start": {1: 1}}
+    assert YamlFile(path).data == {"robots": [1, False], "start": {1: 1}}
 
 
 def test_an_oversized_file_is_refused(path: Path) -> None:

@@ -192,8 +192,13 @@ def test_the_input_summary_lists_invalid_rows_and_unread_files(tmp_path: Path) -
     assert "Not read: ranges_old.csv (ranges.csv is read instead)." in lines
 
 
-def test_team_yaml_accepts_quoted_numbers_and_any_case(tmp_path: Path) -> None:
-    team = """Robots: [01, 2]
+def test_a_capital_in_a_top_level_key_gets_the_right_spelling(tmp_path: Path) -> None:
+    with pytest.raises(LogError, match=r"team.yaml:1: .*`Robots`.*`robots`"):
+        read(tmp_path, CLEAN | {"team.yaml": "Robots: [r1, r2]\n"})
+
+
+def test_team_yaml_accepts_quoted_numbers_and_settings_in_any_case(tmp_path: Path) -> None:
+    team = """robots: [01, 2]
 start: {01: ["1.5", 0, 1e-1]}
 ranging: {Sigma: "0.2", kernel: Huber}
 motion: {learned_noise: "FALSE"}
