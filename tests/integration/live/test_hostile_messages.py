@@ -18,9 +18,9 @@ from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.transport.transport import MESSAGES_PER_SECOND
 from dgorl.measurements import ClockReading, Odometry
 from dgorl.protocol.bundles.bundle import Bundle, segment_epoch
-from dgorl.protocol.bundles.envelope import Reason
+from dgorl.protocol.bundles.envelope import Reason, wrap
 from dgorl.protocol.bundles.keys import Key, Roster, generate
-from dgorl.protocol.bundles.wire import LIMITS, seal
+from dgorl.protocol.bundles.wire import LIMITS, PURPOSE, encode, seal
 from tests.fuzz.mutations import deliver, mutations, record_messages
 from tests.support.team_network import CONFIGURATION, TEAM, Network, Robot
 
@@ -102,7 +102,10 @@ def test_a_signature_is_valid_only_for_its_message_type(network: Network) -> Non
     """A signed digest is rejected on another channel, and a sealed bundle is rejected as a message."""
     r1, key = network.robots["r1"], network.keys["r2"]
     digest, requests, _ = forged(network, key)
-    sealed = seal(a_bundle(network), key).data
+    # With a bundle's own version, the envelope would be rejected before its signature is read.
+    sealed = wrap(PURPOSE, encode(a_bundle(network)), key)
+    newest = seal(a_bundle(network), key).data
+    assert unchanged(r1, [("bundles", "r2", newest)], network.now) == {Reason.VERSION: 1}
     counted = unchanged(
         r1,
         [("requests", "r2", digest[2]), ("digest", "r2", requests[2]), ("bundles", "r2", sealed), ("x", "r2", sealed)],
