@@ -80,12 +80,10 @@ SWITCHES: Mapping[str, Switch] = {
     "confirmation": Switch(
         "The confirmation of restarts and fixes", {f"{FILTER}.confirming_keyframes": 0.0}, ("moved", "wrong_fixes")
     ),
-    "disputes": Switch(
-        "Disputes about fixes", {"pipeline.algorithm_3:settle_disputes": _argument(0)}, ("wrong_fixes",)
-    ),
+    "disputes": Switch("Disputes about fixes", {"pipeline.algorithm_3:check_fixes": _argument(0)}, ("wrong_fixes",)),
     "docks": _bypass(
         "The test of the docks' headings",
-        "pipeline.steps.settle_disputes:_count_misleading_docks",
+        "pipeline.steps.check_fixes:_count_misleading_docks",
         _always(0),
         ("reversed_fixes",),
     ),

@@ -6,10 +6,13 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from dgorl.estimator.integrity.verdicts import TABLE
+from dgorl.estimator.output.world_verdict import WITHHOLDINGS
 from dgorl.io import size_limits
 from dgorl.logs import columns, layouts
 
-PAGES = Path(__file__).parents[1] / "reference"
+DOCS = Path(__file__).parents[1]
+PAGES = (*DOCS.glob("reference/*.md"), *DOCS.glob("method/*.md"))
 MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
 
 
@@ -48,19 +51,30 @@ def limit_rows() -> Iterator[tuple[str, str]]:
             yield limit.quantity[0].upper() + limit.quantity[1:], f"{limit.maximum:,}"
 
 
-TABLES = {"columns": column_rows, "limits": limit_rows}
+def verdict_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the table of verdicts."""
+    yield "Finding", "`status`", "`team_frame_status`", "What is given up"
+    for row in TABLE:
+        statuses = (row.status, WITHHOLDINGS[row.status].team_frame_status) if row.status else (None, None)
+        patience = "after `fix_patience`" if row.is_patient else "at once"
+        given_up = f"{row.scope.value}, {patience}" if row.scope else "Nothing"
+        yield row.text, *(f"`{each}`" if each else "–" for each in statuses), given_up
+
+
+TABLES = {"columns": column_rows, "limits": limit_rows, "verdicts": verdict_rows}
 
 
 def fill_tables(text: str) -> str:
     """Return a page with the current table between each pair of marks."""
 
     def fill(match: re.Match[str]) -> str:
-        header, *rows = (f"| {left} | {right} |" for left, right in TABLES[match[2]]())
-        return "\n".join([match[1], header, "|---|---|", *rows, "", match[3]])
+        table = list(TABLES[match[2]]())
+        header, *rows = (f"| {' | '.join(cells)} |" for cells in table)
+        return "\n".join([match[1], header, "|---" * len(table[0]) + "|", *rows, "", match[3]])
 
     return MARKED.sub(fill, text)
 
 
 if __name__ == "__main__":
-    for page in PAGES.glob("*.md"):
+    for page in PAGES:
         page.write_text(fill_tables(page.read_text("utf-8")), "utf-8")

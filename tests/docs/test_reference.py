@@ -77,7 +77,7 @@ def test_hooks_add_the_references_without_writing_files() -> None:
 
 def test_generated_tables_are_current() -> None:
     tables = runpy.run_path(str(ROOT / "docs/tools/tables.py"))
-    text = "".join(page.read_text("utf-8") for page in tables["PAGES"].glob("*.md"))
+    text = "".join(page.read_text("utf-8") for page in tables["PAGES"])
     assert {match[2] for match in tables["MARKED"].finditer(text)} == tables["TABLES"].keys()
     is_current = tables["fill_tables"](text) == text
     assert is_current, "run `python docs/tools/tables.py`"

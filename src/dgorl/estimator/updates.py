@@ -26,15 +26,14 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import add_jumps, add_tag_jumps, count_jumps
 from dgorl.estimator.pipeline.steps.check_walls import find_map_faults
 from dgorl.estimator.pipeline.steps.judge_searched import select_blamed
-from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, find_wrong_fixes
 from dgorl.estimator.pipeline.track_runner import merge_linked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.standstill import has_stayed_parked
 from dgorl.estimator.store.view import MeasurementView
-from dgorl.estimator.tracking.track import Run
+from dgorl.estimator.tracking.track import Run, find_fix_tests
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.world.fixes.outcome import find_ignored_poses
+from dgorl.estimator.world.fixes.faults import find_ignored_poses, find_wrong_fixes
 from dgorl.runtime.deferred import changed, defer
 
 
@@ -99,7 +98,7 @@ class Updates:
                 hypothesis_sets.append(self._hypothesis_set_at(step, each, suspects))
         tests = find_fix_tests(runs)
         world = self._runner.outcome_at(now).world.conclude(now)
-        wrong_fixes = find_wrong_fixes(checkpoint, tests, view, now)
+        wrong_fixes = find_wrong_fixes(checkpoint.world, tests, view, now)
         ignored_poses = find_ignored_poses(world, checkpoint.members, now)
         return changed(
             self._team,

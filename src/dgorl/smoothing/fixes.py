@@ -38,7 +38,7 @@ class AcceptedFixes:
             self._stamps.pop(key.robot, None)
             self._operated.pop(key, None)
             self._fused.pop(key, None)
-        for robot, since in checkpoint.world.sources.distrusted.items():
+        for robot, since in checkpoint.world.distrusted.items():
             if since == checkpoint.stamp:
                 self._stamps.pop(robot, None)
         for track in checkpoint.tracks:

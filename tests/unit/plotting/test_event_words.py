@@ -13,10 +13,10 @@ from dgorl.estimator.expansion.verification import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
-from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, SourceState
+from dgorl.estimator.integrity.verdicts import TABLE, WorldEvidence
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
-from dgorl.estimator.world.frame import Scope, WorldEvidence
+from dgorl.estimator.world.frame import SourceEvidence, SourceState
 from dgorl.plotting.page import decisions
 from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
 
@@ -29,7 +29,7 @@ CODES = {
     EventKind.SPLIT: ([Evidence.LEFT], [None]),
     EventKind.DISCONTINUITY: (Discontinuity, [None]),
     EventKind.SOURCE: (SourceEvidence, SourceState),
-    EventKind.WORLD: (WorldEvidence, Scope),
+    EventKind.WORLD: (WorldEvidence, {row.scope for row in TABLE if row.cause}),
     EventKind.VERDICT: (WorldStatus, [None, *Witness]),
 }
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference" / "events.md"

@@ -6,7 +6,7 @@ answer. A parked robot keeps its findings.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
 from math import inf
@@ -32,6 +32,16 @@ class Stance(IntEnum):
     REFUTES = 3
     REFUTES_FRAME = 4
     """It refutes the source of the pose too, so a new search would only find the same pose again."""
+    OUTVOTED = 5
+    """It has been shown to be wrong itself."""
+    OVERRULES = 6
+    """It is validated, and the pose that has come from it contradicts it."""
+    OUTDATES = 7
+    """It gives the world frame to another component, far more accurately."""
+    REPLACES = 8
+    """It gives the robot another pose."""
+    REPLACES_FRAME = 9
+    """It gives the robot another pose, with which its component moves."""
 
 
 class OperatorPose(NamedTuple):
@@ -54,8 +64,10 @@ class Finding(NamedTuple):
     place: complex | None = None
     """Where the robot's path has crossed a wall, as x + iy in meters."""
     pose: OperatorPose | None = None
-    culprit: str | None = None
-    """The robot whose fixes refute the frame."""
+    culprits: tuple[str, ...] = ()
+    """The robots whose fixes refute the frame."""
+    lasted_s: float = 0.0
+    """For how long the witness has kept contradicting the pose."""
 
     @property
     def reach_m(self) -> float:
@@ -83,6 +95,10 @@ class PoseRecord(NamedTuple):
         total = Stance(max([min(sum(against), Stance.REFUTES), *against]))
         return Stance.SUPPORTS if total < Stance.DOUBTS and Stance.SUPPORTS in stances else total
 
+    def gravest(self, *witnesses: Witness) -> Finding:
+        """Return the gravest finding of some witnesses, who must have one."""
+        return max(self.by(*witnesses), key=lambda each: each.stance)
+
     def is_supported_by(self, *witnesses: Witness) -> bool:
         """Return whether some witnesses together support the pose."""
         return self.stance_of(*witnesses) is Stance.SUPPORTS
@@ -107,6 +123,11 @@ class PoseRecord(NamedTuple):
 
 
 _EMPTY = PoseRecord()
+
+
+def record_for(keys: Iterable[SegmentKey], finding: Finding) -> dict[SegmentKey, PoseRecord]:
+    """Return for each of some robots a record with one finding."""
+    return dict.fromkeys(keys, PoseRecord((finding,)))
 
 
 @dataclass(frozen=True)

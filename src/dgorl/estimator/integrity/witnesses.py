@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Set
+from collections.abc import Collection, Iterator, Set
+from math import inf
 from typing import NamedTuple
 
 from dgorl.estimate import Witness
@@ -10,7 +11,7 @@ from dgorl.estimator.integrity.independence import follows_operator
 from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.fix_tests import FixTests, LinkSupport
+from dgorl.estimator.tracking.fix_tests import FixTests, LinkSupport, Source
 from dgorl.estimator.tracking.track import Track
 
 _UNMEASURED = LinkSupport()
@@ -25,7 +26,6 @@ class TrackerTests(NamedTuple):
     """The robots whose odometry the ranges contradict."""
     unverified: Set[SegmentKey]
     """The robots whose poses rest on a fix or on a restart alone."""
-    with_faulty_fixes: Set[str] = frozenset()
 
 
 def hear_track(records: PoseRecords, track: Track) -> PoseRecords:
@@ -37,27 +37,56 @@ def hear_track(records: PoseRecords, track: Track) -> PoseRecords:
 def hear_tracker(records: PoseRecords, key: SegmentKey, tests: TrackerTests) -> PoseRecord:
     """Return a robot's record with the tracker's newest findings in place of its earlier ones."""
     lasting = records[key].by(Witness.OPERATOR, Witness.WALLS)
-    findings = (*lasting, *_hear_fixes(records, key, tests), *_hear_ranges(records[key], key, tests))
+    findings = (*lasting, *hear_fixes(records, key, tests.fixes), *_hear_ranges(records[key], key, tests))
     return PoseRecord(findings, key in tests.unverified and key not in tests.fixes.vouched_for)
 
 
-def _hear_fixes(records: PoseRecords, key: SegmentKey, tests: TrackerTests) -> Iterator[Finding]:
-    fixes = tests.fixes
-    rejected = fixes.rejected.get(key)
+def select_disputing(tests: FixTests) -> list[Source]:
+    """Return the rejected sources for which nothing shows whether they or the world poses are wrong."""
+    if _is_frame_refuted(tests):
+        return list(tests.wrong)
+    unsupported = select_unsupported(tests)
+    return [each for each in tests.wrong if each.key in unsupported]
+
+
+def select_unsupported(tests: FixTests) -> set[SegmentKey]:
+    """Return the members whose fixes contradict their odometry, while no peer measures them."""
+    return {each.key for each in tests.objecting if each.is_alone}
+
+
+def _is_frame_refuted(tests: FixTests) -> bool:
+    return len(tests.objecting) > len(tests.accepted) and not tests.is_surveyed
+
+
+def hear_fixes(
+    records: PoseRecords, key: SegmentKey, tests: FixTests, distrusted: Collection[str] = ()
+) -> Iterator[Finding]:
+    """Yield what the fixes say about a robot's pose. Those of ``distrusted`` robots do not outlast their odometry."""
+    rejected = tests.rejected.get(key)
     if rejected is not None and follows_operator(rejected, records[key]):
         yield Finding(Witness.FIXES, Stance.SUPPORTS, rejected.wrong_since)
         return
-    stamps = [each.stamp for each in fixes.accepted if each.key == key]
+    stamps = [each.stamp for each in tests.accepted if each.key == key]
     if stamps and max(stamps) > records.stamp:
         yield Finding(Witness.FIXES, Stance.SUPPORTS, max(stamps))
     elif stamps:  # The record has had that fix since its checkpoint, unless it has expired.
         yield from (each for each in records[key].by(Witness.FIXES) if each.stance is Stance.SUPPORTS)
-    if fixes.is_world_disputed:
-        yield Finding(Witness.FIXES, Stance.REFUTES_FRAME, tests.now, culprit=fixes.objecting[0].key.robot)
-    elif key in fixes.unsupported:
-        yield Finding(Witness.FIXES, Stance.REFUTES, tests.now)
-    elif rejected is not None or key.robot in tests.with_faulty_fixes:
-        yield Finding(Witness.FIXES, Stance.DOUBTS, tests.now)
+    wrong = [each for each in tests.wrong if each.key == key]
+    if _is_frame_refuted(tests):
+        culprits = tuple(each.key.robot for each in tests.objecting)
+        yield _contradict(Stance.REFUTES_FRAME, tests.objecting)._replace(culprits=culprits)
+    elif key in select_unsupported(tests):
+        finding = _contradict(Stance.REFUTES, wrong)
+        yield finding._replace(lasted_s=-inf) if key.robot in distrusted else finding
+    elif wrong:
+        yield _contradict(Stance.OUTVOTED, wrong)
+    elif doubted := rejected or next((each for each in tests.degraded if each.key == key), None):
+        yield Finding(Witness.FIXES, Stance.DOUBTS, doubted.stamp)
+
+
+def _contradict(stance: Stance, sources: Collection[Source]) -> Finding:
+    longest = max(sources, key=lambda each: each.wrong_s)
+    return Finding(Witness.FIXES, stance, longest.wrong_since, lasted_s=longest.wrong_s)
 
 
 def _hear_ranges(record: PoseRecord, key: SegmentKey, tests: TrackerTests) -> Iterator[Finding]:

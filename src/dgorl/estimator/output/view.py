@@ -11,6 +11,7 @@ from dgorl.estimate import Estimate, PeerEstimate, PeerHypothesis, ReasonCode, S
 from dgorl.estimator.expansion.guesses.reflections import find_close_passes
 from dgorl.estimator.formation.contacts import recent_contacts
 from dgorl.estimator.formation.formation import rpmg
+from dgorl.estimator.integrity.witnesses import select_unsupported
 from dgorl.estimator.optimization.graph.propagation import Relative, TeamState, first_order
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.data_faults import clock_mismatch, last_discontinuity, rejected_odometry
@@ -71,7 +72,7 @@ class RobotView:
         self._now = now
         self._own = view.segment_at(robot, now)
         self._stalled = team.stalled
-        self._unsupported = team.fix_tests.unsupported
+        self._unsupported = frozenset(select_unsupported(team.fix_tests))
         own = self._own.key if self._own is not None else None
         self.testimony = hear_witnesses(team, robot, own, now)
         """What speaks for and against the ego's world pose."""

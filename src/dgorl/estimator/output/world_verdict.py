@@ -30,7 +30,6 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
-from dgorl.sensing.faults import FIX
 
 _WITHOUT_POSE = (WorldStatus.NO_POSE, WorldStatus.INCONSISTENT)
 
@@ -63,8 +62,8 @@ class Testimony(NamedTuple):
     @property
     def culprit(self) -> str:
         """The robot whose fixes or pose have to be checked."""
-        named = (each.culprit for each in self.record.findings if self.status is WorldStatus.FIX_DISPUTED)
-        return next(filter(None, named), self.robot)
+        named = (robot for each in self.record.findings for robot in each.culprits)
+        return next(named, self.robot) if self.status is WorldStatus.FIX_DISPUTED else self.robot
 
 
 def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float) -> Testimony:
@@ -72,8 +71,7 @@ def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float
     if key is None:
         return Testimony(WorldStatus.NO_POSE, robot)
     unverified = {each for state in team.merged for each in state.unverified}
-    with_faulty_fixes = {fault.robot for fault in team.faults if fault.sensor == FIX}
-    tests = TrackerTests(now, team.fix_tests, team.suspects | team.excluded, unverified, with_faulty_fixes)
+    tests = TrackerTests(now, team.fix_tests, team.suspects | team.excluded, unverified)
     record = hear_tracker(team.world.records, key, tests)
     return Testimony(judge(record), robot, record)
 

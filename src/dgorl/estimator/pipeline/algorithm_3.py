@@ -16,9 +16,10 @@ from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import add_search_jumps
 from dgorl.estimator.pipeline.steps.calibrate import calibrate, remember_calibration
+from dgorl.estimator.pipeline.steps.check_fixes import check_blamed_source, check_fixes
 from dgorl.estimator.pipeline.steps.check_walls import check_walls
 from dgorl.estimator.pipeline.steps.expand import search_and_merge
-from dgorl.estimator.pipeline.steps.judge_poses import find_jumped, renew_records, side_with_source, withdraw_refuted
+from dgorl.estimator.pipeline.steps.judge_poses import find_jumped, renew_records
 from dgorl.estimator.pipeline.steps.judge_tracked import (
     find_given,
     report_discontinuities,
@@ -29,7 +30,6 @@ from dgorl.estimator.pipeline.steps.judge_tracked import (
 from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map, place_on_map
 from dgorl.estimator.pipeline.steps.restore_survey import restore_survey
 from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
-from dgorl.estimator.pipeline.steps.settle_disputes import find_fix_tests, settle_disputes
 from dgorl.estimator.pipeline.steps.split import continue_coasting, split_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.pipeline.steps.verify import run_verifications
@@ -38,6 +38,7 @@ from dgorl.estimator.pipeline.trace import extend_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
+from dgorl.estimator.tracking.track import find_fix_tests
 from dgorl.runtime.resources import EXPANSION, FORMATION, stage
 
 
@@ -74,7 +75,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
     followed = follow_tracks(previous, step, failures)
     tracked = report_members(conclude_tracking(previous, followed, formation, step), given)
     blamed = report_faults(tracked, followed.onsets, followed.evidence_nats)
-    judged = side_with_source(blamed, followed.onsets, step)
+    judged = check_blamed_source(blamed, followed.onsets, step)
     coasted = continue_coasting(judged, followed.coasting, view)
     calibrated = calibrate(coasted, step.view, searches=False)
     step = Step.at(calibrated.applied_to(view), now)
@@ -83,7 +84,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         questioned = weigh_tracked_offsets(report_doubts(calibrated, given, step), step)
         step = Step.at(questioned.applied_to(view), now)
         verified = run_verifications(questioned, given, step, failures)
-        settled = settle_disputes(verified, find_fix_tests(followed.runs), view.given.fix_patience)
+        settled = check_fixes(verified, find_fix_tests(followed.runs), step)
         remembered = remember_calibration(settled)
         split = split_components(remembered, step.view)
         surveyed = restore_survey(report_members(split, given), step)
@@ -93,7 +94,6 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
 
     counted = add_search_jumps(report_members(placed, given), followed.tracks, previous, view.given.status)
     jumped = find_jumped(counted, previous)
-    checked = check_walls(renew_records(counted, jumped, step), jumped, step)
-    concluded = withdraw_refuted(checked)
+    concluded = check_walls(renew_records(counted, jumped, step), jumped, step)
     extend_trace(concluded, followed.runs)
     return continue_tags(concluded, followed, step.view)

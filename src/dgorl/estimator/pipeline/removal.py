@@ -23,15 +23,21 @@ def remove_robots(
     if not keys:
         return checkpoint
     rest = remove_poses(Poses(checkpoint.tracks, checkpoint.coasting), keys, evidence, **numbers)
+    checkpoint = replace(checkpoint, tracks=tuple(rest.tracks), coasting=tuple(rest.coasting))
+    return forget_robots(checkpoint, keys, evidence, since, **numbers)
+
+
+def forget_robots(
+    checkpoint: Checkpoint, keys: Set[SegmentKey], evidence: Evidence, since: float | None = None, /, **numbers: float
+) -> Checkpoint:
+    """Do the rest of ``remove_robots`` for segments that have already lost their poses."""
     loss = LOSSES[evidence]
     robots = checkpoint.robots.after(evidence, keys, since, **numbers)
     sets = (each for each in checkpoint.hypothesis_sets if not loss.hypotheses or keys.isdisjoint(each.segments))
     checkpoint = replace(
         checkpoint,
         robots=robots,
-        tracks=tuple(rest.tracks),
         alone=tuple(each for each in checkpoint.alone if keys.isdisjoint(each.members)),
-        coasting=tuple(rest.coasting),
         hypothesis_sets=tuple(_restrict(each, keys) for each in sets if len(each.segments - keys) > 1),
     )
     names = {key.robot for key in keys}

@@ -1,4 +1,4 @@
-"""The tracker's tests of the fixes, and which world poses they put in doubt."""
+"""The tracker's tests of the fixes."""
 
 from __future__ import annotations
 
@@ -93,20 +93,6 @@ class FixTests(NamedTuple):
     def objecting(self) -> list[Source]:
         """The wrong sources that can dispute a world pose. One that has never agreed with an operator cannot."""
         return [each for each in self.wrong if each.has_agreed or not self.by_operator]
-
-    @property
-    def is_world_disputed(self) -> bool:
-        """Whether most sources contradict the world frame. Nothing then shows whether they were wrong, or are now."""
-        return len(self.objecting) > len(self.accepted) and not self.is_surveyed
-
-    def disputes(self, key: SegmentKey) -> bool:
-        """Return whether the world pose of a member is in doubt."""
-        return self.is_world_disputed or key in self.unsupported
-
-    @property
-    def unsupported(self) -> frozenset[SegmentKey]:
-        """The members whose fixes contradict their odometry, while no peer measures them."""
-        return frozenset(each.key for each in self.objecting if each.is_alone)
 
 
 def read_fix_tests(core: _core.TrackerRun, members: Sequence[SegmentKey], now: float, *, is_surveyed: bool) -> FixTests:

@@ -431,3 +431,8 @@ def clip(paths: Paths, first: int) -> Paths:
     """Return the poses from the keyframe ``first`` on, and at least the newest of each member."""
     skips = ((key, s, min(max(first - s.first, 0), len(s.poses) - 1)) for key, s in paths.items())
     return {key: PoseSequence(s.first + skip, s.poses[skip:]) for key, s, skip in skips}
+
+
+def find_fix_tests(runs: Sequence[Run]) -> FixTests:
+    """Return the test results of the run that has the world frame, if there is one."""
+    return next((run.fix_tests for run in runs if run.track.component.has_world), FixTests())

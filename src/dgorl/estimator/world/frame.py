@@ -1,73 +1,47 @@
-"""Owns the world frame: what is recorded about it, and which world poses each piece of evidence costs.
-
-``fixes`` and the ``pipeline.steps`` only report evidence. New world poses come through ``tracking.initiation``.
-"""
+"""The record of the world frame, and of the trust in each robot's fixes."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from math import inf
-from typing import NamedTuple
 
 from dgorl.estimator.events import EventKind, report
-from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
-from dgorl.estimator.integrity.life_cycle.sources import SourceEvidence, Sources
 from dgorl.estimator.integrity.record import PoseRecords
 from dgorl.estimator.store.segments import SegmentKey
-from dgorl.estimator.tracking.fix_tests import FixTests
+from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.walls.path import CheckedPath
 from dgorl.measurements import Fix
 
 
-class WorldEvidence(Enum):
-    """What can speak against world poses.
+class SourceEvidence(Enum):
+    """The causes of the events about a robot's fixes."""
 
-    A *pose* is an operator's, or a source's correction of its first one. An operator's pose that agrees with the
-    estimate is no such evidence, and is fused like any measurement.
-    """
-
-    POSE_MOVES_ROBOT = auto()
-    """A pose says nothing about the robot's peers."""
-    POSE_MOVES_COMPONENT = auto()
-    """The ranges tie the peers to the robot that has a pose."""
-    DRIFTED = auto()
-    """The world poses are too uncertain to be merged with a component that has far better fixes."""
-    SOURCES_OBJECT = auto()
-    """Most sources have contradicted the world poses for ``fix_patience`` seconds."""
-    DOCKS_MISLED = auto()
-    """The ranges have contradicted most robots just as they left their docks."""
+    CONTESTED = auto()
+    SETTLED = auto()
+    OUTVOTED = auto()
+    CONFIRMED = auto()
+    WORLD_MOVED = auto()
 
 
-class Scope(Enum):
-    """The robots that lose their world poses."""
+class SourceState(Enum):
+    """The results of these events."""
 
-    ROBOT = auto()
-    """One robot, which leaves its component."""
-    COMPONENT = auto()
-    """The component of one robot. If that has the world frame, all dead-reckoned poses lose it too."""
-    TRACKED = auto()
-    """All robots, but their dead-reckoned poses stay."""
-    EVERYBODY = auto()
-
-
-SCOPES: Mapping[WorldEvidence, Scope] = {
-    WorldEvidence.POSE_MOVES_ROBOT: Scope.ROBOT,
-    WorldEvidence.POSE_MOVES_COMPONENT: Scope.COMPONENT,
-    WorldEvidence.DRIFTED: Scope.TRACKED,
-    WorldEvidence.SOURCES_OBJECT: Scope.EVERYBODY,
-    WorldEvidence.DOCKS_MISLED: Scope.EVERYBODY,
-}
+    TRUSTED = auto()
+    DISPUTED = auto()
+    DISTRUSTED = auto()
 
 
 @dataclass(frozen=True)
 class WorldFrame:
     """The record of the world frame. Times are in seconds."""
 
-    sources: Sources = field(default_factory=Sources)
-    """How far the fixes of each robot are trusted."""
+    distrusted: Mapping[str, float] = field(default_factory=dict)
+    """Since when the fixes of some robots are known to be wrong. They merge no robots, and win no dispute alone."""
+    disputed: frozenset[str] = frozenset()
+    """The other robots whose fixes are rejected, although nothing shows which side is wrong."""
     replaced_at: float = -inf
     """When any world pose was last given up or replaced."""
     ignored_poses: Mapping[str, float] = field(default_factory=dict)
@@ -93,52 +67,38 @@ class WorldFrame:
         """Return the record of a checkpoint or an update, in which the relocations have outdated the earlier world."""
         if not self.relocated:
             return self
-        sources = self.sources.after(SourceEvidence.WORLD_MOVED, (key.robot for key in self.relocated), now)
-        return replace(self, sources=sources, replaced_at=now)
+        trusted = self.trusting((key.robot for key in self.relocated), SourceEvidence.WORLD_MOVED)
+        return replace(trusted, replaced_at=now)
 
-    def after_dispute(self, tests: FixTests, now: float) -> WorldFrame:
-        """Return the record after a lost dispute. The sources that supported the old world frame are distrusted."""
-        sources = self.sources.after(SourceEvidence.WORLD_MOVED, self.sources.records, now)
-        sources = sources.after(SourceEvidence.OUTVOTED, (each.key.robot for each in tests.accepted), now)
-        moved_by = tuple(sorted({each.key.robot for each in tests.objecting}))
-        return replace(self, sources=sources, replaced_at=now, moved_by=moved_by)
+    def relocating(self, keys: Set[SegmentKey]) -> WorldFrame:
+        """Return the record in which these segments have given up their world poses for new ones."""
+        return replace(self, relocated=self.relocated | keys)
 
+    def trusting(self, robots: Iterable[str], cause: SourceEvidence) -> WorldFrame:
+        """Return the record in which the fixes of these robots are trusted."""
+        changed = {robot for robot in robots if robot in self.distrusted or robot in self.disputed}
+        for robot in sorted(changed):
+            report(EventKind.SOURCE, [robot], cause, SourceState.TRUSTED)
+        distrusted = {robot: since for robot, since in self.distrusted.items() if robot not in changed}
+        return replace(self, distrusted=distrusted, disputed=self.disputed - changed)
 
-class WorldPoses(NamedTuple):
-    """The ``tracks`` and the ``coasting`` ones, which hold all world poses."""
+    def distrusting(self, robots: Iterable[str], since: float, /, **numbers: float) -> WorldFrame:
+        """Return the record in which the fixes of these robots are distrusted, from ``since`` seconds at the latest."""
+        changed = {robot: since for robot in robots if robot not in self.distrusted}
+        for robot in changed:
+            report(EventKind.SOURCE, [robot], SourceEvidence.OUTVOTED, SourceState.DISTRUSTED, **numbers)
+        return replace(self, distrusted={**self.distrusted, **changed}, disputed=self.disputed.difference(changed))
 
-    tracks: Sequence[Track]
-    coasting: Sequence[Track] = ()
-    relocated: frozenset[SegmentKey] = frozenset()
-    """The segments that have given up theirs for a pose."""
-
-
-def give_up(
-    before: WorldPoses, evidence: WorldEvidence, key: SegmentKey | None = None, /, **numbers: float
-) -> WorldPoses:
-    """Return the tracks without the world poses that some evidence costs. ``key`` is the segment that has a pose."""
-    scope = SCOPES[evidence]
-    after = _without_poses(before, scope, key)
-    lost = select_in_world(before.tracks) - select_in_world(after.tracks)
-    report(EventKind.WORLD, lost, evidence, scope, **numbers)
-    return after
-
-
-def _without_poses(before: WorldPoses, scope: Scope, key: SegmentKey | None) -> WorldPoses:
-    if scope is Scope.TRACKED:
-        return before._replace(tracks=_without_world(before.tracks))
-    if scope is Scope.EVERYBODY:
-        return before._replace(tracks=_without_world(before.tracks), coasting=_without_world(before.coasting))
-    assert key is not None
-    own = find_track_of(before.tracks, key)
-    if scope is Scope.ROBOT or own is None:
-        located = {key} if find_track_of([*before.tracks, *before.coasting], key) else set()
-        rest = remove_poses(Poses(before.tracks, before.coasting), located, UrgentEvidence.RELOCATED)
-        return WorldPoses(rest.tracks, rest.coasting, before.relocated | {key})
-    moved = set(own.component.segments)
-    if own.component.has_world:
-        return WorldPoses(_without_world(before.tracks), _without_world(before.coasting), before.relocated | moved)
-    return WorldPoses(before.tracks, without_members(before.coasting, moved), before.relocated | moved)
+    def disputing(self, sources: Iterable[Source], rejected: Set[str], /, **numbers: float) -> WorldFrame:
+        """Return the record in which these sources are disputed. A dispute ends once its robot is not ``rejected``."""
+        rest = self.trusting(self.disputed - rejected, SourceEvidence.SETTLED)
+        known = rest.disputed.union(rest.distrusted)
+        new = {each.key.robot: each.wrong_s for each in sources if each.key.robot not in known}
+        for robot, wrong_s in new.items():
+            report(
+                EventKind.SOURCE, [robot], SourceEvidence.CONTESTED, SourceState.DISPUTED, lasted_s=wrong_s, **numbers
+            )
+        return replace(rest, disputed=rest.disputed.union(new))
 
 
 def find_track_of(tracks: Iterable[Track], key: SegmentKey) -> Track | None:
@@ -149,8 +109,3 @@ def find_track_of(tracks: Iterable[Track], key: SegmentKey) -> Track | None:
 def select_in_world(tracks: Sequence[Track]) -> set[SegmentKey]:
     """Return the segments that are tracked in the world frame."""
     return {key for track in tracks if track.component.has_world for key in track.component.segments}
-
-
-def _without_world(tracks: Iterable[Track]) -> tuple[Track, ...]:
-    relative = (track.without_world() if track.component.has_world else track for track in tracks)
-    return tuple(filter(None, relative))

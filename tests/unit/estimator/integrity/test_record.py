@@ -1,21 +1,20 @@
 """The record of a world pose: how findings add up and expire, whose findings count, and the status that follows."""
 
 from math import inf
-from pathlib import Path
 
 import pytest
 
 from dgorl import Configuration, Fix, Odometry, Witness, WorldStatus
 from dgorl.estimator.integrity.independence import Validation, find_sources, validate
 from dgorl.estimator.integrity.record import Finding, OperatorPose, PoseRecord, PoseRecords, Stance
-from dgorl.estimator.integrity.verdicts import TABLE, judge, list_objections, select_disputed
+from dgorl.estimator.integrity.verdicts import judge, list_objections, select_disputed
 from dgorl.estimator.integrity.witnesses import TrackerTests, hear_tracker
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.tracking.fix_tests import FixTests, LinkSupport, PoseOrigin, Source
 
 FIXES, OPERATOR, ANCHORS, PEERS, WALLS = Witness
-SUPPORTS, SILENT, QUESTIONS, DOUBTS, REFUTES, REFUTES_FRAME = Stance
+SUPPORTS, SILENT, QUESTIONS, DOUBTS, REFUTES, REFUTES_FRAME, *_ = Stance
 R1, R2, R3 = (SegmentKey(name, 0, 0.0) for name in ("r1", "r2", "r3"))
 CROSSING = WALLS, QUESTIONS
 NOW = 100.0
@@ -110,13 +109,6 @@ def test_only_refuted_poses_are_disputed():
     assert select_disputed(PoseRecords(0.0, records)) == {R1, R3}
 
 
-def test_the_manual_prints_the_table():
-    text = (Path(__file__).parents[4] / "docs/method/integrity.md").read_text("utf-8")
-    table = text.partition("### The table")[2].partition("\n## ")[0]
-    rows = [line.split("|") for line in table.splitlines() if line.startswith("| The ")]
-    assert [cells[3].strip(" `") for cells in rows] == [row.status for row in TABLE]
-
-
 SOURCE = (FIXES, SUPPORTS), (PEERS, SUPPORTS)
 FOLLOWER = ((PEERS, SUPPORTS),)
 
@@ -167,7 +159,7 @@ def test_an_old_fix_counts_only_while_the_record_still_has_it():
 
 def test_a_disputed_frame_names_the_robot_whose_fixes_object():
     (finding,) = hear(FixTests(wrong=[source(wrong_since=90.0, key=R2)])).findings
-    assert (finding.stance, finding.culprit) == (REFUTES_FRAME, "r2")
+    assert (finding.stance, finding.culprits) == (REFUTES_FRAME, ("r2",))
 
 
 @pytest.mark.parametrize(

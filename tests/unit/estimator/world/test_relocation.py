@@ -1,7 +1,6 @@
 """A source corrects a parked robot's pose only by a real step."""
 
 from math import pi, tau
-from types import SimpleNamespace
 
 import pytest
 
@@ -39,8 +38,8 @@ def test_without_a_track_only_the_distrusted_source_of_a_parked_robot_corrects_i
 ) -> None:
     fixes = [Fix("r1", 1.0, 0.0, 0.0, 0.0), Fix("r1", 5.0, 8.0, 2.0, 1.0)]
     step = step_with([*driving("r1", 0.0, 5.0, speed), *fixes], 5.0)
-    sources = SimpleNamespace(distrusted={"r1": 2.0} if is_distrusted else {})
-    found = find_correction(step, [], SegmentKey("r1", 0, 0.0), sources, lambda track: track)
+    distrusted = {"r1"} if is_distrusted else set()
+    found = find_correction(step, [], SegmentKey("r1", 0, 0.0), distrusted, lambda track: track)
     assert found == (fixes[-1] if corrects else None)
 
 

@@ -1,5 +1,5 @@
-"""How far each robot and each source of fixes is trusted.
+"""How far each robot is trusted.
 
-``robots`` and ``sources`` each hold one table of transitions. The ``pipeline.steps`` only report what they have
-found, and ``removal`` carries out the transitions that end the tracking of a robot.
+``robots`` holds the table of transitions. The ``pipeline.steps`` only report what they have found, and ``removal``
+carries out the transitions that end the tracking of a robot.
 """

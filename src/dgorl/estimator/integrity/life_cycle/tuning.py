@@ -1,4 +1,4 @@
-"""The time limits of the life cycles."""
+"""The time limits of the life cycle."""
 
 from __future__ import annotations
 

@@ -9,7 +9,6 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.integrity.life_cycle.sources import SourceRecord, Sources, SourceState
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence, Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.saved.state import SavedComponent, SavedMember, SavedState
@@ -65,8 +64,8 @@ def restore_checkpoint(restoration: Restoration, view: MeasurementView) -> Check
     # Sensors hardly drift while they are switched off, so the calibration counts as new.
     learned = {robot: Learned(stamp, _as_calibration(robot, own)) for robot, own in state.calibration.items()}
     jumps = {(a, b): count + 1 for a, b, count in state.jumps}
-    sources = Sources({robot: SourceRecord(SourceState.DISTRUSTED, since) for robot, since in state.distrusted})
-    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, world=WorldFrame(sources))
+    world = WorldFrame(dict(state.distrusted))
+    checkpoint = Checkpoint(stamp, noise=state.noise, learned=learned, jumps=jumps, world=world)
     offsets = {robot: own[OFFSET.name][0] for robot, own in state.calibration.items() if OFFSET.name in own}
     checkpoint = replace(checkpoint, wide_offsets=WideOffsets(offsets).unless_narrow())
     step = Step.at(checkpoint.applied_to(view), stamp)

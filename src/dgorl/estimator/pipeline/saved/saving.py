@@ -36,7 +36,7 @@ def save_state(checkpoint: Checkpoint, view: MeasurementView, began: float, *, h
         calibration,
         jumps,
         has_fixes,
-        distrusted=tuple(sorted(checkpoint.world.sources.distrusted.items())),
+        distrusted=tuple(sorted(checkpoint.world.distrusted.items())),
         noise=checkpoint.noise,
     )
 

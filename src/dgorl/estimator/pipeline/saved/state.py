@@ -90,7 +90,7 @@ class SavedState:
     has_other_sensors: bool = False
     """Whether the poses were estimated with other settings of the sensors."""
     distrusted: tuple[tuple[str, float], ...] = ()
-    """See ``Sources.distrusted``."""
+    """See ``WorldFrame.distrusted``."""
     noise: Mapping[str, Noise] = field(default_factory=dict)
     """See ``Checkpoint.noise``. Poses that were estimated in clutter would contradict the ranges without it."""
     outdated: OutdatedFixes | None = None

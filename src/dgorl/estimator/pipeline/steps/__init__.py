@@ -6,10 +6,11 @@
 - ``calibrate`` gives the factor graphs the newest calibration.
 - ``weigh_offsets`` tries wide offsets of the radios, here and before each merge.
 - ``verify`` compares the tracks with a fresh search.
-- ``settle_disputes`` decides between the team and the fixes that it rejects.
+- ``check_fixes`` finds what the fixes say about the world poses.
 - ``split`` divides the components that have lost contact.
 - ``restore_survey`` returns the world frame of surveyed beacons.
 - ``localize_on_map`` runs Monte Carlo localization.
 - ``expand`` runs stages 2 and 3, and ``judge_searched`` reports the robots that do not fit them.
-- ``judge_poses`` keeps the record of each world pose, to which ``check_walls`` adds the findings of the site map.
+- ``judge_poses`` keeps the record of each world pose, and lets the table of verdicts act on it.
+- ``check_walls`` adds the findings of the site map.
 """

@@ -9,10 +9,10 @@ from math import inf
 from dgorl.estimate import Witness
 from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
-from dgorl.estimator.integrity.life_cycle.sources import SourceState
 from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
+from dgorl.estimator.pipeline.steps.judge_poses import apply_records
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.frame import WorldFrame, find_track_of, select_in_world
@@ -21,7 +21,7 @@ from dgorl.sensing.faults import SensorFault, map_disagrees, outside_map, pose_w
 
 
 def check_walls(checkpoint: Checkpoint, jumped: Set[SegmentKey], step: Step) -> Checkpoint:
-    """Return the checkpoint with the findings of the walls. The robots in ``jumped`` have new world poses."""
+    """Return the checkpoint after the findings of the walls. The robots in ``jumped`` have new world poses."""
     if step.view.given.site_map is None:
         return checkpoint
     continued = select_in_world(checkpoint.tracks) - jumped
@@ -39,7 +39,10 @@ def check_walls(checkpoint: Checkpoint, jumped: Set[SegmentKey], step: Step) -> 
         against_frame = Finding(Witness.WALLS, Stance.REFUTES_FRAME, step.now)
         keys = _find_refuted_frames(checkpoint, track, records, found.keys())
         records = records.updated({key: records[key].adding(against_frame) for key in keys})
-    return replace(checkpoint, world=replace(checkpoint.world, paths=paths, records=records))
+    checked = replace(checkpoint, world=replace(checkpoint.world, paths=paths, records=records))
+    by_walls = {key: PoseRecord(tuple(records[key].by(Witness.WALLS))) for key in select_in_world(checkpoint.tracks)}
+    contacts = max((len(list_places(each)) for each in by_walls.values()), default=0)
+    return apply_records(checked, by_walls, step, contacts=contacts)
 
 
 def _find_refuted_frames(
@@ -73,7 +76,7 @@ def _continue_path(checkpoint: Checkpoint, key: SegmentKey, *, has_same_pose: bo
     world = checkpoint.world
     path = world.paths.get(key, CheckedPath())
     odometry_faults = (min(each.end, now) for each in checkpoint.odometry_faults.get(key.robot, ()))
-    is_faulty = key in checkpoint.robots.inconsistent or world.sources.state_of(key.robot) is SourceState.DISPUTED
+    is_faulty = key in checkpoint.robots.inconsistent or key.robot in world.disputed
     operator = world.records[key].operator
     set_at = operator.stamp if operator is not None and operator.stance is Stance.SUPPORTS else -inf
     breaks = [now if is_faulty else -inf, checkpoint.robots.valid_from.get(key, -inf), set_at, *odometry_faults]

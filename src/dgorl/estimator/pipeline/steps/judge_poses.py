@@ -1,27 +1,20 @@
-"""Keeps the record of each world pose, and withdraws the poses that it refutes."""
+"""Keeps the record of each world pose, and lets the table of verdicts act on a checkpoint."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
 from dataclasses import replace
 
-from dgorl.estimate import Witness, WorldStatus
-from dgorl.estimator.integrity.independence import find_sources
-from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
+from dgorl.estimate import Witness
 from dgorl.estimator.integrity.record import PoseRecord, PoseRecords, Stance
-from dgorl.estimator.integrity.verdicts import judge
 from dgorl.estimator.integrity.witnesses import hear_track
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import count_world_jumps
-from dgorl.estimator.pipeline.removal import remove_robots
+from dgorl.estimator.pipeline.removal import forget_robots
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.standstill import is_stationary
+from dgorl.estimator.world.enforcement import WorldPoses, enforce
 from dgorl.estimator.world.frame import find_track_of, select_in_world
-from dgorl.estimator.world.walls.path import list_places
-
-_ONSET_S = 2.0
-"""A robot has driven into a fault if it moved within this time before the onset."""
 
 
 def find_jumped(checkpoint: Checkpoint, previous: Checkpoint) -> set[SegmentKey]:
@@ -53,37 +46,14 @@ def _without_pose(record: PoseRecord) -> PoseRecord:
     return PoseRecord((*record.by(Witness.OPERATOR), *walls))
 
 
-def withdraw_refuted(checkpoint: Checkpoint) -> Checkpoint:
-    """Return the checkpoint without the world poses that the table of verdicts withdraws."""
-    records = checkpoint.world.records
-    refuted = {key for key in select_in_world(checkpoint.tracks) if judge(records[key]) is WorldStatus.NO_POSE}
-    if not refuted:
+def apply_records(
+    checkpoint: Checkpoint, records: Mapping[SegmentKey, PoseRecord], step: Step, /, **numbers: float
+) -> Checkpoint:
+    """Return the checkpoint after the table of verdicts has acted on these records, as ``enforce`` describes."""
+    if not records:
         return checkpoint
-    # A known or an announced pose would bring a refuted one back.
-    checkpoint = replace(checkpoint, world=replace(checkpoint.world, replaced_at=checkpoint.stamp))
-    crossings = max(len(list_places(records[key])) for key in refuted)
-    return remove_robots(checkpoint, refuted, Evidence.CONTRADICTED, contacts=crossings)
-
-
-def side_with_source(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, float], step: Step) -> Checkpoint:
-    """Give up the poses of the peers, if the fault test blames the robot from which their world poses have come.
-
-    By the rule of independence, such peers are no witness against their source unless the walls support them too.
-    ``onsets`` are the times in seconds at which the faults began. The fixes of that robot must have agreed with its
-    odometry and with the walls while it drove into the fault. A robot that stood may have been carried, which its
-    localizer does not notice.
-    """
-    track = find_track_of(checkpoint.tracks, WORLD_KEY)
-    if not onsets or track is None or track.fix_tests.is_surveyed:
-        return checkpoint
-    records = hear_track(checkpoint.world.records, track)
-    sources = find_sources(records)
-    on_map = {key for key in track.component.segments if records[key].is_supported_by(Witness.WALLS)}
-    if len(sources) != 1 or not sources <= on_map & onsets.keys():
-        return checkpoint
-    (source,) = sources
-    onset = onsets[source]
-    confirmed = checkpoint.robots.in_state(State.CONFIRMED).keys() - onsets.keys()
-    if on_map & confirmed or is_stationary(step.segments[source], onset - _ONSET_S, onset + _ONSET_S / 2):
-        return checkpoint
-    return remove_robots(checkpoint, set(track.component.segments), Evidence.UNSUPPORTED, lasted_s=step.now - onset)
+    rest = enforce(WorldPoses(checkpoint.tracks, checkpoint.coasting, checkpoint.world), records, step, **numbers)
+    checkpoint = replace(checkpoint, tracks=tuple(rest.tracks), coasting=tuple(rest.coasting), world=rest.world)
+    for evidence, keys in rest.removed:
+        checkpoint = forget_robots(checkpoint, keys, evidence, **numbers)
+    return checkpoint

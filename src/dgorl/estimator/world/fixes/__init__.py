@@ -1,9 +1,9 @@
 """Fixes, which measure robots against the world frame.
 
 ``alignment`` finds the pose of a component in the world from its fixes, and ``merging`` merges the two. From then on,
-the tracker uses and judges each fix (see ``fix_tests`` and ``steps.settle_disputes``). ``operator_poses`` rules on
+the tracker uses and judges each fix (see ``fix_tests`` and ``steps.check_fixes``). ``operator_poses`` rules on
 an operator's poses by the record of the estimate, and ``relocation`` replaces a world pose at once. ``outcome``
-applies all these to each second. ``world.frame`` decides which world poses are given up.
+applies all these to each second. ``faults`` names the fixes that are not used.
 
 Merging. One fix with a heading ties its component to the world at the next whole second. Positions alone are fitted to
 the recent paths until they give the rotation. If two components measure each other, their fixes must give their
@@ -16,7 +16,7 @@ gives the pose of the base itself. They start again in a new world frame.
 Errors. The variance of a position's lasting error rises with the error that the tracker finds, and after an outage.
 Odometry may be the cause of a large error too. The world position therefore gains variance in that direction, so that
 the fixes win after some minutes. A source whose fix is far from every likely hypothesis is not used until the error has
-halved. ``life_cycle.sources`` has the states of a source.
+halved.
 
 Relocation. An operator's pose that replaces the estimate removes the world from its component, and merges the two
 again. Known initial poses and the poses that peers have announced are discarded with the old world frame.

@@ -10,8 +10,10 @@ import numpy as np
 
 from dgorl import se2
 from dgorl.errors import Undetermined
+from dgorl.estimate import Witness
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import recent_contacts
+from dgorl.estimator.integrity.record import Finding, Stance, record_for
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, Prior, Step, single_component
 from dgorl.estimator.optimization.graph.marginalization import relative_covariance
 from dgorl.estimator.optimization.graph.merging import unite
@@ -27,9 +29,10 @@ from dgorl.estimator.tracking.initiation.proposals import (
     refusing_undetermined,
 )
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world.enforcement import WorldPoses, enforce
 from dgorl.estimator.world.fixes.alignment import WorldPose, find_world_pose, propagate_fix
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import WorldEvidence, WorldPoses, find_track_of, give_up
+from dgorl.estimator.world.frame import find_track_of
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.measurements import Fix
 
@@ -63,7 +66,10 @@ def merge_by_fixes(
                 tracks = [*(track for track in tracks if track not in (own, world)), merged]
                 if followed is not None and merged.paths.keys().isdisjoint(followed.component.segments):
                     sigma_m = min(_measure_sigmas(with_covariance(step, followed)).values())
-                    tracks = [*tracks, *give_up(WorldPoses([followed]), WorldEvidence.DRIFTED, sigma_m=sigma_m).tracks]
+                    outdated = record_for(
+                        followed.component.segments, Finding(Witness.FIXES, Stance.OUTDATES, step.now)
+                    )
+                    tracks = [*tracks, *enforce(WorldPoses([followed]), outdated, step, sigma_m=sigma_m).tracks]
     return tracks
 
 

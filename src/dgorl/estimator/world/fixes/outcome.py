@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
@@ -11,13 +11,13 @@ from dgorl.errors import Undetermined
 from dgorl.estimate import Witness
 from dgorl.estimator.events import Event
 from dgorl.estimator.integrity.life_cycle.robots import Robots, State
-from dgorl.estimator.integrity.record import PoseRecords, Stance
+from dgorl.estimator.integrity.record import PoseRecords
 from dgorl.estimator.optimization.graph.component import Link, Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
-from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, find_driven, refusing_undetermined
 from dgorl.estimator.tracking.track import Run, Track
+from dgorl.estimator.world.enforcement import WorldPoses
 from dgorl.estimator.world.fixes.alignment import link_to_world
 from dgorl.estimator.world.fixes.merging import merge_by_fixes
 from dgorl.estimator.world.fixes.operator_poses import (
@@ -29,10 +29,8 @@ from dgorl.estimator.world.fixes.operator_poses import (
     settle_dispute,
 )
 from dgorl.estimator.world.fixes.relocation import find_correction, relocate
-from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import WorldFrame, WorldPoses, find_track_of, select_in_world
+from dgorl.estimator.world.frame import WorldFrame, find_track_of, select_in_world
 from dgorl.measurements import WORLD, Fix
-from dgorl.sensing.faults import SensorFault, disputed_pose, ignored_pose
 
 _WITHOUT_EFFECT = (Initiation.DISPUTED, Initiation.DISMISSED)
 
@@ -78,7 +76,7 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
     view = step.view
     now = step.now
     second = _Second(step, links)
-    sources = before.world.sources
+    distrusted = before.world.distrusted
     confirmed = robots.in_state(State.CONFIRMED).keys()
     current = [key for key, each in step.segments.items() if each.core.covered_until(now) >= now]
     with_fixes = [key for key in current if key.robot in view.fixes]
@@ -97,25 +95,25 @@ def apply_fixes(step: Step, before: FixOutcome, links: Sequence[Link], robots: R
                     step, found, key, ruling.fix, confirmed, second.follow, spares_peers=ruling.spares_peers
                 )
                 effective.add(key)
-            elif fix := find_correction(step, found.tracks, key, sources, second.follow):
+            elif fix := find_correction(step, found.tracks, key, distrusted, second.follow):
                 found = relocate(step, found, key, fix, confirmed, second.follow)
                 effective.add(key)
 
     skipped = select_in_world(found.tracks) | robots.excluded
     waiting = [key for key in current if key not in skipped and view.fixes_on(key, now - 1.0, now)]
-    tracks = merge_by_fixes(step, found.tracks, waiting, sources.distrusted, second.follow)
+    tracks = merge_by_fixes(step, found.tracks, waiting, distrusted, second.follow)
 
     ignored = {**before.world.ignored_poses, **_find_operator_stamps(view, now)}
     for key in (key for key in new if key in effective or rulings[key].initiation is Initiation.DISPUTED):
         ignored.pop(key.robot, None)
     entered = select_in_world(tracks) - select_in_world(before.tracks)
-    jumped = entered | found.relocated | effective
+    jumped = entered | found.world.relocated | effective
     world = replace(
         before.world,
         ignored_poses=ignored,
         records=records.updated({key: records[key].without(Witness.WALLS) for key in jumped}),
         fused_poses=(*before.world.fused_poses, *fused.items()),
-        relocated=before.world.relocated | found.relocated,
+        relocated=before.world.relocated | found.world.relocated,
     )
     jumps = Counter(before.jumps)
     jumps.update((min(WORLD, key.robot), max(WORLD, key.robot)) for key in jumped)
@@ -162,15 +160,3 @@ def _find_operator_stamps(view: MeasurementView, now: float) -> dict[str, float]
     """Return the timestamp of the last pose that an operator has set on each robot in the second up to ``now``."""
     recent = (fix for fixes in view.fixes.values() for fix in fixes.between(now - 1.0, now))
     return {fix.robot: fix.stamp for fix in recent if fix.by_operator and fix.stamp > now - 1.0}
-
-
-def find_ignored_poses(world: WorldFrame, members: Set[str] | None, now: float) -> list[SensorFault]:
-    """Return a fault for each recent or disputed pose from an operator that has had no effect on an estimated robot."""
-    ignored = [
-        ignored_pose(robot, stamp, STORE.start_delay_s)
-        for robot, stamp in sorted(world.ignored_poses.items())
-        if FIXES.ignored_after_s <= now - stamp <= FIXES.ignored_until_s and (members is None or robot in members)
-    ]
-    set_poses = ((key.robot, record.operator) for key, record in sorted(world.records.records.items()))
-    disputed = [disputed_pose(robot, each.stamp) for robot, each in set_poses if each and each.stance is Stance.REFUTES]
-    return [*ignored, *disputed]

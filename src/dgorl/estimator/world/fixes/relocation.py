@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Collection, Sequence, Set
 from math import hypot
 
 from dgorl import se2
+from dgorl.estimate import Witness
 from dgorl.estimator.formation.contacts import recent_contacts
-from dgorl.estimator.integrity.life_cycle.sources import Sources
+from dgorl.estimator.integrity.record import Finding, Stance, record_for
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.tracking.fix_tests import PoseOrigin
 from dgorl.estimator.tracking.track import Track
+from dgorl.estimator.world.enforcement import WorldPoses, enforce
 from dgorl.estimator.world.fixes.alignment import fix_sigma
 from dgorl.estimator.world.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import WorldEvidence, WorldPoses, find_track_of, give_up
+from dgorl.estimator.world.frame import find_track_of
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]
@@ -25,14 +27,14 @@ Follow = Callable[[Track], Track]
 
 
 def find_correction(
-    step: Step, tracks: Sequence[Track], key: SegmentKey, sources: Sources, follow: Follow
+    step: Step, tracks: Sequence[Track], key: SegmentKey, distrusted: Collection[str], follow: Follow
 ) -> Fix | None:
     """Return the fix of the last second with which a source takes back the pose that it gave to a parked robot.
 
     No travel has confirmed that pose, which may be a localizer's default. The ranges may already have refuted it.
     """
     own = find_track_of(tracks, key)
-    if not (_rests_on_source(own, key) if own else key.robot in sources.distrusted):
+    if not (_rests_on_source(own, key) if own else key.robot in distrusted):
         return None
     since = step.view.horizon(step.now)
     poses = [fix for fix in step.view.fixes_on(key, since, step.now) if fix.theta is not None]
@@ -60,8 +62,9 @@ def relocate(
     followed = [follow(track) if key in track.paths or track.component.has_world else track for track in before.tracks]
     own = find_track_of(followed, key)
     is_alone = own is None or spares_peers or _moves_alone(step, own, key, confirmed)
-    evidence = WorldEvidence.POSE_MOVES_ROBOT if is_alone else WorldEvidence.POSE_MOVES_COMPONENT
-    rest = give_up(before._replace(tracks=followed), evidence, key)
+    witness = Witness.OPERATOR if fix.by_operator else Witness.FIXES
+    finding = Finding(witness, Stance.REPLACES if is_alone else Stance.REPLACES_FRAME, fix.stamp)
+    rest = enforce(before._replace(tracks=followed), record_for([key], finding), step)
     moving = find_track_of(rest.tracks, key)
     staying = find_track_of(rest.tracks, WORLD_KEY)
     others = (track for track in rest.tracks if track not in (moving, staying))
