@@ -183,11 +183,21 @@ class Correction {
     const auto is_unverified = [&](int member) {
       return mixture_.members[member].odometry_record.unverified_keyframes > 0;
     };
-    if (z_.type != FactorType::kRange || !(is_unverified(z_.a.member) || is_unverified(z_.b.member)))
-      return false;
-    const Parent& best = parents_.front();
-    const double sigma = std::sqrt(best.of_poses + best.expected.second_order + square(best.unit));
-    return best.expected.residual < -statistics_.clipping_sigmas * sigma;
+    return (is_unverified(z_.a.member) || is_unverified(z_.b.member)) && is_too_short(parents_.front());
+  }
+
+  // Returns whether a range shows that a parked robot may have been carried. No hypothesis has that
+  // choice, so a failure of the other robot's odometry would absorb the error and hide it from the fault
+  // test.
+  bool refutes_parked() const {
+    const auto is_parked_robot = [&](int k) {
+      const TrackedMember& member = mixture_.members[k];
+      return !member.is_beacon && member.odometry_record.moved_at < z_.stamp - kSettling;
+    };
+    if (!is_parked_robot(z_.a.member) && !is_parked_robot(z_.b.member)) return false;
+    for (std::size_t k = 0; k < parents_.size(); ++k)
+      if (mixture_.hypotheses[k].choices.lost.none() && !is_too_short(parents_[k])) return false;
+    return mixture_.best().choices.lost.none();
   }
 
   // Returns what the best hypothesis has expected if the link's error continues. Call it before any update.
@@ -230,6 +240,11 @@ class Correction {
   struct Decay {
     double times, kept, run;
   };
+
+  bool is_too_short(const Parent& parent) const {
+    const double sigma = std::sqrt(parent.of_poses + parent.expected.second_order + square(parent.unit));
+    return z_.type == FactorType::kRange && parent.expected.residual < -statistics_.clipping_sigmas * sigma;
+  }
 
   // The classes get the error without anything that the link's own states have absorbed.
   void weigh_classes() const {
@@ -655,7 +670,7 @@ double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t
 Verdict correct(Mixture& mixture, const Observation& z, bool is_used) {
   activate_parameters(mixture, z);
   Correction correction(mixture, z);
-  if (is_used && !correction.refutes_unverified()) {
+  if (is_used && !correction.refutes_unverified() && !correction.refutes_parked()) {
     const double before = log_total_weight(mixture);
     Verdict verdict = correction.run();
     verdict.log_density = log_total_weight(mixture) - before;

@@ -15,6 +15,7 @@ from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from tests.support.driven import LOCATED, estimates_of, position_error, random_walk_log, update_times
+from tests.support.errands import circles, errand_log, follow, rest
 from tests.support.teams import simulated
 
 pytestmark = pytest.mark.long
@@ -78,6 +79,18 @@ def test_kidnapped_robot_is_detected_at_the_next_checkpoint(at, seed):
     estimates = estimates_of(log, [at - 1.0, 61.5])
     assert estimates[0]["r2"].status in LOCATED
     assert estimates[1]["r2"].reason.startswith("inconsistent: r2 ")
+
+
+@pytest.mark.parametrize("at", [31.0, 38.0, 44.0])
+def test_a_parked_robot_that_is_put_nearer_is_not_excused_by_the_odometry_of_its_peer(at):
+    legs = [[circles(0, 20), rest(32)], [circles(1, 52)]]
+    truth = errand_log(legs).truth
+    toward_peer = (truth["r2"] - truth["r1"])[truth["r1"][:, 0] == at, 1:3][0]
+    log = errand_log(legs, moved={"r1": (at, np.array([*(0.2 * toward_peer), 0.0]))})
+    estimates, _ = follow(log, period=0.5)
+    later = (each["r2"] for stamp, each in estimates.items() if stamp >= at + 1.5)
+    errors = [position_error(log, each, "r1") for each in later if each["r1"].status in LOCATED]
+    assert not [meters for meters, sigmas, _ in errors if meters > 0.5 and sigmas > 5.0]
 
 
 def test_a_kidnapping_that_lengthens_every_range_widens_the_covariance():
