@@ -100,7 +100,10 @@ class FloorOptions(BuildingOptions):
     """These options try DGORL in your own building. Positions are in meters in the map's frame."""
 
     anchors: Anchors = 0
-    """The number of anchors, which are planned for the robots' routes, or their positions as in "0.5,0.5 29,1"."""
+    """The number of anchors, which are planned for the robots' routes, or their positions as in "0.5,0.5 29,1".
+
+    The anchors.yaml of `dgorl plan` gives both their positions and their height.
+    """
     lidar: bool = False
     """Give r1 a lidar although there are anchors. Without anchors, it always has one."""
 

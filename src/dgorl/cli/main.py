@@ -32,7 +32,7 @@ GROUPS = {
     },
     "Simulation": {
         "simulate": "Write a simulated log with ground truth.",
-        "plan": "Compare radios and anchors on your map, and place the anchors.",
+        "plan": "Say how many anchors your map needs, and where they belong.",
         "fleet": "Run a live team on this machine, with simulated network faults.",
         "ros2sim": "Simulate a team of robots on ROS 2 topics.",
         "radios": "Add simulated ranges to a log or a bag that has ground truth.",

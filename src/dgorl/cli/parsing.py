@@ -76,8 +76,9 @@ def parse(
     """Parse the arguments of ``dgorl COMMAND``. Raises SystemExit after printing help (0) or a usage error (2).
 
     If ``report`` is given, it receives a usage error as one line, which is then not printed. ``default`` supplies the
-    values of all omitted options, including the required ones.
+    values of all omitted options, including the required ones. Raises LogError for a faulty file of anchors.
     """
+    arguments = _expand_anchor_file(arguments)
     captured = io.StringIO()
     # tyro echoes arguments unescaped, and a shell glob can turn a file name with control characters into one.
     is_printable = all(argument == printable(argument) for argument in arguments)
@@ -87,7 +88,7 @@ def parse(
                 options,
                 prog=f"dgorl {command}",
                 description=_format_description(description or ""),
-                args=list(arguments),
+                args=arguments,
                 default=tyro.MISSING_NONPROP if default is None else default,
                 config=(FlagCreatePairsOff,),
             )
@@ -97,6 +98,19 @@ def parse(
                 print(printable(line), file=sys.stderr)
         elif error := captured.getvalue():
             report(" ".join(_DECORATION.sub(" ", error).split()))
+
+
+def _expand_anchor_file(arguments: Sequence[str]) -> list[str]:
+    """Replace ``--anchors FILE.yaml`` by the options that it stands for. They come first, so that the user's win."""
+    for k, argument in enumerate(arguments):
+        option, has_value, value = argument.partition("=")
+        end = k + 1 if has_value else k + 2
+        name = value if has_value else "".join(arguments[k + 1 : end])
+        if option == "--anchors" and name.lower().endswith((".yaml", ".yml")):
+            from dgorl.cli.anchor_file import read_anchor_options  # It loads PyYAML and msgspec, which is slow.
+
+            return [*read_anchor_options(Path(name)), *arguments[:k], *arguments[end:]]
+    return list(arguments)
 
 
 def _format_description(documentation: str) -> str:
@@ -136,7 +150,7 @@ def _points(info: PrimitiveTypeInfo) -> PrimitiveConstructorSpec[Any] | None:
     metavars: dict[Any, str] = {
         tuple[position, ...]: '"X,Y ..."',
         tuple[position | tuple[float, float, float], ...]: '"X,Y[,YAW] ..."',
-        int | tuple[position, ...]: 'N|"X,Y ..."',
+        int | tuple[position, ...]: 'N|FILE.yaml|"X,Y ..."',
     }
     metavar = next((text for kind, text in metavars.items() if kind == info.type), None)
     if metavar is None:

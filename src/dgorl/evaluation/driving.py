@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from dgorl.evaluation.recommendation import estimate_mean
 from dgorl.io.text import counted
 from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.se2 import Array
@@ -33,9 +34,16 @@ class Driving:
     visited_share: float
     docks: Array
     anchors: Array
+    restricted_shares: Sequence[float]
+    """For each round, the share of the route on which the permit has slowed or stopped the robots.
+
+    A stop counts as the distance that a robot could have driven meanwhile.
+    """
 
     def summarize(self) -> dict[str, Any]:
         """Return the entry ``driving`` of the summary's ``floor``."""
+        restricted = estimate_mean(self.restricted_shares)
+        rounds = len(self.restricted_shares)
         return {
             "setup": self.setup,
             "contacts_per_km": 1000 * len(self.contacts) / self.driven_m if self.driven_m else None,
@@ -45,6 +53,9 @@ class Driving:
             "without_permit_fraction": self.without_permit_share,
             "slowed_fraction": self.slowed_share,
             "visited_fraction": self.visited_share,
+            "restricted_fraction": restricted.value,
+            "restricted_interval": [max(restricted.low, 0.0), min(restricted.high, 1.0)] if rounds > 1 else None,
+            "rounds": rounds,
         }
 
 
@@ -52,15 +63,19 @@ def score_driving(team: SteeredTeam, truth: Mapping[str, Array]) -> Driving:
     """Return the score of a team that has finished its drive."""
     drives = team.drives.values()
     working_s = sum(drive.working_s for drive in drives) or np.inf
+    driven_m = sum(drive.driven_m for drive in drives)
+    limited_m = sum(drive.limited_m for drive in drives)
+    missed_m = team.scenario.speed * sum(drive.without_permit_s for drive in drives)
     return Driving(
         setup=_name_setup(team),
-        driven_m=sum(drive.driven_m for drive in drives),
+        driven_m=driven_m,
         contacts=sorted((contact for drive in drives for contact in drive.contacts), key=lambda each: each.stamp),
         without_permit_share=sum(drive.without_permit_s for drive in drives) / working_s,
         slowed_share=sum(drive.slowed_s for drive in drives) / working_s,
         visited_share=team.floor.planner.measure_visited(np.vstack([truth[name][:, 1:3] for name in team.steered])),
         docks=team.floor.docks,
         anchors=np.array(list(team.floor.anchors.values()) if team.have_radios else []).reshape(-1, 2),
+        restricted_shares=[(limited_m + missed_m) / (driven_m + missed_m or np.inf)],
     )
 
 

@@ -100,7 +100,7 @@ def assess_floor(
     has_started = np.concatenate([own[ego].t > own[ego].t.min(initial=np.inf) + CHECKPOINT_INTERVAL for ego in robots])
     is_scored = is_known & is_located
     scored = poses[is_scored]
-    tile_errors = _summarize_tiles(scored[:, :2], errors[is_scored])
+    tile_errors = summarize_tiles(scored[:, :2], errors[is_scored])
     is_moving = np.isfinite(scored[:, 2])
     sizes = tile_errors if with_truth else SIGMAS * tile_errors
     covariances = np.concatenate([own[ego].covariance[:, :2, :2] for ego in robots])[is_scored]
@@ -163,7 +163,7 @@ def _trace(record: PairRecord, truth: Array | None) -> tuple[Array, Array, NDArr
     return np.column_stack([positions, directions]), errors, is_located
 
 
-def _summarize_tiles(positions: Array, errors: Array) -> Array:
+def summarize_tiles(positions: Array, errors: Array) -> Array:
     """Return for each position (N, 2) the ``QUANTILE`` of the errors in its tile."""
     _, tiles, counts = np.unique(positions // TILE_M, axis=0, return_inverse=True, return_counts=True)
     ordered = errors[np.lexsort((errors, tiles.ravel()))]

@@ -6,10 +6,14 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from dgorl.evaluation.driving import group_contacts
+from dgorl.evaluation.recommendation import CONFIDENCE
 from dgorl.occupancy.margin import LEAST_MARGIN
 
 LISTED_PLACES = 10
 """Only the worst places are listed, and numbered in the picture."""
+
+_INTERVAL = f"Its {100 * CONFIDENCE:.0f} % interval"
+_ROUNDS = "Rounds"
 
 Floor = Mapping[str, Any]
 
@@ -24,9 +28,11 @@ class Table(NamedTuple):
 
 
 def tabulate_setups(floors: Sequence[Floor]) -> Table:
-    """Return a column for each simulated setup, with the wall contacts first."""
+    """Return a column for each simulated setup, with the figure that decides a plan first."""
     columns = [_describe_setup(floor) for floor in floors]
     rows = [[label, *(column[label] for column in columns)] for label in columns[0]]
+    if all(floor["driving"]["rounds"] == 1 for floor in floors):
+        rows = [row for row in rows if row[0] not in (_INTERVAL, _ROUNDS)]
     return Table("setups", "Robots without a lidar", ["", *(floor["driving"]["setup"] for floor in floors)], rows)
 
 
@@ -56,9 +62,9 @@ def tabulate_passages(floor: Floor) -> Table:
 
 
 def tabulate_anchors(anchors: Mapping[str, Sequence[float]]) -> Table:
-    """Return the positions of anchors."""
-    rows = [[name, f"{x:.2f}", f"{y:.2f}"] for name, (x, y, *_) in anchors.items()]
-    return Table("anchors", "Anchors, the most useful first", ["anchor", "x [m]", "y [m]"], rows)
+    """Return the positions of anchors. One without a z hangs at the height of the robots' antennas."""
+    rows = [[name, *(f"{value:.2f}" for value in [*at, 0.0][:3])] for name, at in anchors.items()]
+    return Table("anchors", "Anchors, the most useful first", ["anchor", "x [m]", "y [m]", "z [m]"], rows)
 
 
 def _title(subject: str, floor: Floor, count: int) -> str:
@@ -68,7 +74,11 @@ def _title(subject: str, floor: Floor, count: int) -> str:
 
 def _describe_setup(floor: Floor) -> dict[str, str]:
     driving = floor["driving"]
+    interval = driving["restricted_interval"] or [None]
     return {
+        "Route slowed [%]": _format(100 * driving["restricted_fraction"], 1),
+        _INTERVAL: "–".join(_format(end and 100 * end, 0) for end in interval),
+        _ROUNDS: str(driving["rounds"]),
         "Wall contacts per km": _format(driving["contacts_per_km"], 1),
         "Contacts": str(len(driving["contacts"])),
         "Harmless contacts": str(driving["harmless_contacts"]),

@@ -1,128 +1,170 @@
-"""Compares the setups of a floor, from no radios to many anchors, and finds the least that suffices."""
+"""Compares the setups of a floor, from no radios to many anchors, in rounds, until one can be recommended."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import asdict, dataclass, replace
+from math import ceil
 from typing import Any
 
+import numpy as np
+
+from dgorl.evaluation.driving import Driving
 from dgorl.evaluation.floor import FloorAssessment
-from dgorl.evaluation.trials import OnUpdate, assess_team
-from dgorl.io.text import counted
+from dgorl.evaluation.passages import Passage
+from dgorl.evaluation.pooling import are_one_place, has_passed, pool_rounds
+from dgorl.evaluation.recommendation import Recommendation, recommend
+from dgorl.evaluation.trials import OnUpdate, assess_team, count_updates
 from dgorl.occupancy.margin import LEAST_MARGIN
+from dgorl.simulation.floors.anchors import are_apart
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.simulation.scenario import Scenario
 
 ANCHOR_COUNTS = (4, 8, 16)
-SETUP_COUNT = 2 + len(ANCHOR_COUNTS)
+NO_RADIOS = 0
+"""The index of the baseline. Its errors grow without bound, so no drive can recommend it."""
+BASELINE_ROUNDS = 3
+SEEDS_PER_PLAN = 1000
+"""The rounds of a plan have consecutive seeds within a block of this size, so that two plans share none."""
 MOST_STOPPED_SHARE = 0.05
 """A setup does not suffice if its robots lack a permit for more of the time."""
 LEAST_VISITED_SHARE = 0.5
 """A run that visits less of the floor says little about the rest."""
 LEAST_DRIVEN_M = 200.0
 """Robots without radios touch a wall only three or four times in this distance, so a shorter drive shows little."""
+WIDENING_STEP_M = 0.05
+
+Watch = Callable[[int, int], AbstractContextManager[OnUpdate]]
+"""It gets the number of a round, from 1 on, and its count of updates. The round runs in the context that it returns."""
+
+
+@dataclass(frozen=True)
+class Cure:
+    """A passage gets its margin if it is ``widen_m`` wider, or with the number of ``anchors`` of a larger setup."""
+
+    widen_m: float
+    anchors: int | None
 
 
 @dataclass(frozen=True)
 class Plan:
-    """The assessments of the ``setups``, from the least to the most, and the ``anchors`` of the largest by name."""
+    """The pooled assessments of the ``setups``, from the least to the most, and the ``anchors`` of the largest."""
 
     setups: Sequence[FloorAssessment]
     anchors: Mapping[str, Sequence[float]]
+    recommendation: Recommendation
     has_goals: bool = False
     """Whether the user has chosen where the robots drive, so that the rest of the floor does not matter."""
 
     @property
-    def least_sufficient(self) -> int | None:
-        """The index of the least setup that suffices."""
-        return next((k for k, each in enumerate(self.setups) if not list_shortfalls(each)), None)
+    def recommended(self) -> FloorAssessment:
+        """The smallest setup that is about as good as the best."""
+        return self.setups[self.recommendation.setup]
 
     @property
-    def chosen(self) -> int:
-        """The index of the least setup that suffices, or else that of the largest."""
-        return len(self.setups) - 1 if self.least_sufficient is None else self.least_sufficient
+    def recommended_anchors(self) -> int:
+        """The number of anchors to buy. It is zero if one lidar does as well."""
+        return len(driving_of(self.recommended).anchors)
 
     @property
     def chosen_anchors(self) -> dict[str, list[float]]:
-        """The anchors of the chosen setup. If that needs none, these are the fewest that were tried."""
-        driving = self.setups[self.chosen].driving
-        assert driving is not None
-        count = len(driving.anchors) or ANCHOR_COUNTS[0]
+        """The recommended anchors. If none are needed, these are the fewest that were tried."""
+        count = self.recommended_anchors or ANCHOR_COUNTS[0]
         return {name: list(position) for name, position in list(self.anchors.items())[:count]}
 
     @property
     def doubt(self) -> str | None:
         """Why the drive was too short for a conclusion, as a clause, or None."""
-        driving = self.setups[self.chosen].driving
-        assert driving is not None
+        return self._find_doubt(self.recommended)
+
+    def find_cure(self, passage: Passage) -> Cure:
+        """Return what would give a passage of the recommended setup its margin."""
+        lacking_m = 2 * (LEAST_MARGIN * passage.sigma_m - passage.gap_m)
+        widen_m = round(WIDENING_STEP_M * max(ceil(lacking_m / WIDENING_STEP_M - 1e-9), 1), 2)
+        for larger in self.setups[self.recommendation.setup + 1 :]:
+            if has_passed(larger, passage) and not any(are_one_place(passage, each) for each in larger.passages):
+                return Cure(widen_m, len(driving_of(larger).anchors))
+        return Cure(widen_m, None)
+
+    def summarize(self) -> dict[str, Any]:
+        """Return the content of plan.json."""
+        proven = (each for each in self.setups if suffices(each) and not (self.doubt or self._find_doubt(each)))
+        return {
+            "least_sufficient": next((driving_of(each).setup for each in proven), None),
+            "setups": [each.summarize() | {"suffices": suffices(each)} for each in self.setups],
+            "anchors": {name: list(position) for name, position in self.anchors.items()},
+            "doubt": self.doubt,
+            "recommended_anchors": self.recommended_anchors,
+            "stable": self.recommendation.is_stable,
+            "remaining_passages": [
+                asdict(each) | {"cure": asdict(self.find_cure(each))} for each in self.recommended.passages
+            ],
+        }
+
+    def _find_doubt(self, setup: FloorAssessment) -> str | None:
+        driving = driving_of(setup)
         if driving.driven_m < LEAST_DRIVEN_M:
             return f"the robots have driven only {driving.driven_m:.0f} m"
         if not self.has_goals and driving.visited_share < LEAST_VISITED_SHARE:
             return f"the robots have visited only {100 * driving.visited_share:.0f} % of the floor"
         return None
 
-    def summarize(self) -> dict[str, Any]:
-        """Return the content of plan.json."""
-        setups: list[dict[str, Any]] = [
-            each.summarize() | {"suffices": not list_shortfalls(each)} for each in self.setups
-        ]
-        is_proven = self.least_sufficient is not None and self.doubt is None
-        return {
-            "least_sufficient": setups[self.chosen]["driving"]["setup"] if is_proven else None,
-            "setups": setups,
-            "anchors": {name: list(position) for name, position in self.anchors.items()},
-            "doubt": self.doubt,
-        }
+
+def driving_of(setup: FloorAssessment) -> Driving:
+    """Return the drive of a setup, which is always simulated."""
+    assert setup.driving is not None
+    return setup.driving
 
 
-def compare_setups(scenario: Scenario, floor: Floor, on_update: OnUpdate) -> Plan:
-    """Drive the same errands in each setup. ``scenario`` and ``floor`` are those with the most anchors."""
+def suffices(setup: FloorAssessment) -> bool:
+    """Return whether the robots drove without any contact or narrow passage, and nearly always had a permit."""
+    driving = driving_of(setup)
+    is_working = driving.driven_m > 0 and driving.without_permit_share <= MOST_STOPPED_SHARE
+    return is_working and not setup.passages and not driving.contacts
+
+
+def make_teams(scenario: Scenario, floor: Floor) -> list[SteeredTeam]:
+    """Return a team for each setup, from the least to the most. ``scenario`` and ``floor`` have the most anchors.
+
+    More than the fewest anchors are offered only if the floor has room to keep them apart.
+    """
+    positions = np.array(list(floor.anchors.values()))
+    counts = [count for count in ANCHOR_COUNTS if count == ANCHOR_COUNTS[0] or are_apart(positions[:count])]
     bare = floor.with_first_anchors(0)
-    teams = [
+    return [
         SteeredTeam(scenario, bare, have_radios=False),
         SteeredTeam(replace(scenario, fixes=(*scenario.fixes, "map")), bare),
-        *(SteeredTeam(scenario, floor.with_first_anchors(count)) for count in ANCHOR_COUNTS),
+        *(SteeredTeam(scenario, floor.with_first_anchors(count)) for count in counts),
     ]
-    setups = []
-    while teams:  # A team that has driven holds all its measurements.
-        setups.append(assess_team(teams.pop(0), on_update))
+
+
+def compare_setups(
+    scenario: Scenario, floor: Floor, most_rounds: int, watch: Watch = lambda *_: nullcontext(lambda: None)
+) -> Plan:
+    """Drive rounds with new errands and walls until the recommendation is stable, or ``most_rounds`` have passed.
+
+    ``scenario`` and ``floor`` are those with the most anchors. A setup that is clearly worse than the best drives no
+    further round.
+    """
+    rounds: dict[int, list[FloorAssessment]] = {}
+    recommendation = None
+    for number in range(1, most_rounds + 1):
+        own = replace(scenario, seed=SEEDS_PER_PLAN * scenario.seed + number - 1)
+        teams = dict(enumerate(make_teams(own, floor.with_seed(own.seed))))
+        contenders = [k for k in teams if k != NO_RADIOS] if recommendation is None else recommendation.contenders
+        driving = [NO_RADIOS, *contenders] if number <= BASELINE_ROUNDS else contenders
+        with watch(number, len(driving) * count_updates(own)) as on_update:
+            for k in driving:  # A team that has driven holds all its measurements, so it is dropped at once.
+                rounds.setdefault(k, []).append(assess_team(teams.pop(k), on_update))
+        scores = {k: [driving_of(each).restricted_shares[0] for each in rounds[k]] for k in contenders}
+        recommendation = recommend(scores)
+        if recommendation.is_stable:
+            break
+    assert recommendation is not None
+    setups = [pool_rounds(each, floor.planner) for each in rounds.values()]
+    offered = floor.with_first_anchors(len(driving_of(setups[-1]).anchors))
     height = [scenario.anchor_height] if scenario.anchor_height else []
-    anchors = {name: [*position, *height] for name, position in floor.anchors.items()}
-    return Plan(setups, anchors, has_goals=bool(scenario.goals))
-
-
-def list_shortfalls(floor: FloorAssessment) -> list[str]:
-    """Return the reasons for which a setup does not suffice, as clauses."""
-    driving = floor.driving
-    assert driving is not None
-    shortfalls = []
-    if count := len(floor.passages):
-        shortfalls.append(f"{counted(count, 'passage')} {'remain' if count > 1 else 'remains'} too narrow")
-    if driving.contacts:
-        shortfalls.append(f"the robots had {counted(len(driving.contacts), 'wall contact')}")
-    if not driving.driven_m:
-        shortfalls.append("no robot drove by its estimate")
-    elif driving.without_permit_share > MOST_STOPPED_SHARE:
-        shortfalls.append(f"the robots had no permit for {100 * driving.without_permit_share:.0f} % of the time")
-    return shortfalls
-
-
-def describe_plan(plan: Plan) -> Iterator[str]:
-    """Yield the conclusion in sentences."""
-    chosen = plan.setups[plan.chosen]
-    assert chosen.driving is not None
-    setup = chosen.driving.setup
-    if plan.least_sufficient is None:
-        yield f"No setup suffices. With {setup}, {', and '.join(list_shortfalls(chosen))}."
-        if chosen.passages:
-            yield "Widen these passages, keep the robots out of them, or accept slow contacts there."
-    else:
-        yield f"The least setup that suffices has {setup}."
-        yield f"No robot touched a wall, and each passage on their way had a margin of at least {LEAST_MARGIN:g}."
-        for larger in plan.setups[plan.chosen + 1 :]:
-            if larger.driving is not None and (shortfalls := list_shortfalls(larger)):
-                yield f"But with {larger.driving.setup}, {', and '.join(shortfalls)}, so try other seeds."
-    if plan.doubt is not None:
-        yield f"Do not rely on this: {plan.doubt}, so simulate more --minutes."
-    yield "Run the plan with three values of --seed, and choose a setup that suffices in all of them."
+    anchors = {name: [*position, *height] for name, position in offered.anchors.items()}
+    return Plan(setups, anchors, recommendation, has_goals=bool(scenario.goals))

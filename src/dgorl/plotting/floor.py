@@ -63,7 +63,7 @@ def plot_floors(
         figure.set_layout_engine("compressed", h_pad=0.1)
         for number, (floor, own_anchors) in enumerate(zip(floors, anchors, strict=True), 1):
             axes = figure.add_subplot(rows, columns, number)
-            _draw_cells(axes, floor, cells, factor)
+            _draw_cells(axes, floor, cells, paint_levels(floor, cells == FREE, factor), factor)
             _draw_marks(axes, floor, own_anchors)
             if floor is floors[listed]:
                 _number_passages(axes, floor)
@@ -71,6 +71,16 @@ def plot_floors(
             axes.grid(visible=False)
             axes.set_title(_title(floor))
         figure.legend(handles=_list_legend(figure.axes), loc="outside lower center", ncols=6, columnspacing=1.2)
+
+
+def draw_map(axes: Axes, floor: FloorAssessment, anchors: Array) -> None:
+    """Draw only the map of an assessment, with room for some anchors (N, 2), and a grid."""
+    factor = ceil(max(floor.site_map.shape) / MOST_PIXELS)
+    cells = floor.site_map.cells(factor)
+    low, high = _find_bounds([floor], cells, factor, anchors)
+    _draw_cells(axes, floor, cells, np.zeros_like(cells), factor)
+    axes.set(aspect="equal", xlim=(low[0], high[0]), ylim=(low[1], high[1]), xlabel="x [m]", ylabel="y [m]")
+    axes.grid(color="#BBBBBB")
 
 
 def explain_picture(floor: FloorAssessment) -> str:
@@ -90,8 +100,11 @@ def explain_picture(floor: FloorAssessment) -> str:
 def _title(floor: FloorAssessment) -> str:
     if floor.driving is None:
         return "Error of the world poses" if floor.has_truth else "σ of the world poses"
-    rate = floor.driving.summarize()["contacts_per_km"]
-    return f"{floor.driving.setup.capitalize()}: " + ("no permit" if rate is None else f"{rate:.1f} contacts per km")
+    driving = floor.driving.summarize()
+    if (rate := driving["contacts_per_km"]) is None:
+        return f"{floor.driving.setup.capitalize()}: no permit"
+    slowed = f"{100 * driving['restricted_fraction']:.0f} % slowed"
+    return f"{floor.driving.setup.capitalize()}: {slowed}, {rate:.1f} contacts per km"
 
 
 def _find_bounds(floors: Sequence[FloorAssessment], cells: Cells, factor: int, anchors: Array) -> tuple[Array, Array]:
@@ -114,11 +127,10 @@ def _find_bounds(floors: Sequence[FloorAssessment], cells: Cells, factor: int, a
     return points.min(axis=0) - margin, points.max(axis=0) + margin
 
 
-def _draw_cells(axes: Axes, floor: FloorAssessment, cells: Cells, factor: int) -> None:
+def _draw_cells(axes: Axes, floor: FloorAssessment, cells: Cells, levels: Cells, factor: int) -> None:
     from matplotlib.colors import to_rgba_array
     from matplotlib.transforms import Affine2D
 
-    levels = paint_levels(floor, cells == FREE, factor)
     palette = (255 * to_rgba_array([*STATE_COLORS, *COLORS])).astype(np.uint8)
     pixels = palette[np.where(levels > 0, levels + len(STATE_COLORS) - 1, cells)]
     height, width = factor * floor.site_map.resolution * np.array(cells.shape)

@@ -245,7 +245,7 @@ class Scenario:
     anchors: Anchors = 0
     """The number of surveyed anchors, which are planned for the robots' routes, or their positions as in "1,1 29,1".
 
-    They are named a1 to aN.
+    They are named a1 to aN. The command line also takes the anchors.yaml of `dgorl plan`.
     """
     docks: Docks = ()
     """Where r1, r2 and so on start on the floor, each as X,Y or X,Y,YAW in meters and radians. Others are random."""

@@ -8,15 +8,18 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
+from scipy.spatial.distance import cdist, pdist
 
 from dgorl import DgorlError, Scenario
-from dgorl.cli.commands import demo, plan
+from dgorl.cli.anchor_file import format_anchors
+from dgorl.cli.commands import demo, plan, radios
 from dgorl.cli.commands import simulate as simulate_command
 from dgorl.cli.parsing import parse
 from dgorl.evaluation.records import collect
 from dgorl.evaluation.trials import run_trial
 from dgorl.live.team_file import TeamFile
 from dgorl.occupancy.files import MAP_FILE, write_map
+from dgorl.plotting.mounting import LABEL_ROOM_PT, place_labels
 from dgorl.replay import replay
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.floors.team import SteeredTeam
@@ -40,6 +43,47 @@ def test_the_options_give_positions_or_their_number() -> None:
     assert scenario_of("--floor", "office", "--anchors", "4", "--lidar", "--unknown-start").fixes == ("map",)
     with pytest.raises(DgorlError, match="--anchors has no effect without --floor"):
         scenario_of("--anchors", "4")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "height"), [("--anchors {}", 2.5), ("--anchors={}", 2.5), ("--anchor-height 1 --anchors {}", 1.0)]
+)
+def test_the_anchors_of_a_plan_are_read_from_its_file(tmp_path: Path, arguments: str, height: float) -> None:
+    file = tmp_path / "anchors.yaml"
+    file.write_text(format_anchors({"a1": [-1.5, 2, 2], "a2": [3, -4, 3], "a3": [9, 9, 9]}, ["a1", "a2"]))
+    words = ["--floor", "office", *(word.format(file) for word in arguments.split())]
+    simulated = parse(simulate_command.Options, "simulate", "", [*words, "--out", "log"]).scenario
+    for options in (scenario_of(*words), simulated, parse(radios.Options, "radios", "", ["log", *words, "-o", "new"])):
+        assert (options.anchors, options.anchor_height) == (((-1.5, 2.0), (3.0, -4.0)), height)
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        (None, "cannot be read"),
+        ("image: hall.png", "no anchors"),
+        ("[1, 2]", "no anchors"),
+        ("beacons:\n  a1: [1, 2]\n  a2: null", ":3: .*`a2`"),
+        ("beacons:\n  a1: [1, .nan]", ":2: .*`a1`"),
+    ],
+)
+def test_a_faulty_file_of_anchors_is_refused(tmp_path: Path, text: str | None, error: str) -> None:
+    if text is not None:
+        (tmp_path / "anchors.yaml").write_text(text)
+    with pytest.raises(DgorlError, match=f"anchors.yaml.*{error}"):
+        scenario_of("--floor", "office", "--anchors", str(tmp_path / "anchors.yaml"))
+
+
+def test_a_plan_needs_a_round() -> None:
+    with pytest.raises(DgorlError, match="--rounds"):
+        plan.main(parse(plan.Options, "plan", "", ["--floor", "office", "--rounds", "0"]))
+
+
+def test_the_labels_of_crowded_anchors_cover_nothing() -> None:
+    points = 6.0 * np.indices((4, 4)).reshape(2, -1).T
+    labels = (points + place_labels(points)) / LABEL_ROOM_PT
+    assert pdist(labels, "chebyshev").min() > 0.95
+    assert cdist(labels, points / LABEL_ROOM_PT, "chebyshev").min() > 0.95
 
 
 @pytest.mark.parametrize("text", ["1,2 3", "1,5,2,5", "nan,1", "left"])
@@ -149,9 +193,9 @@ def test_the_robots_have_steered_by_what_a_replay_of_their_log_gives() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("door", "conclusion"), [(0.75, "No setup suffices"), (6.0, "The least setup that suffices")])
+@pytest.mark.parametrize(("door", "is_narrow"), [(0.75, True), (6.0, False)])
 def test_a_plan_compares_five_setups_and_writes_the_anchors(
-    browser: Browser, tmp_path: Path, capsys: pytest.CaptureFixture[str], door: float, conclusion: str
+    browser: Browser, tmp_path: Path, capsys: pytest.CaptureFixture[str], door: float, is_narrow: bool
 ) -> None:
     write_map(map_of((10, 0, 10.1, 5 - door / 2), (10, 5 + door / 2, 10.1, 10)), tmp_path)
     floor = (tmp_path / MAP_FILE).rename(tmp_path / "<script>hall.yaml")
@@ -161,15 +205,18 @@ def test_a_plan_compares_five_setups_and_writes_the_anchors(
     summary = json.loads(printed.out)
     setups = ["no radios", "one lidar", "4 anchors", "8 anchors", "16 anchors"]
     assert [each["driving"]["setup"] for each in summary["setups"]] == setups
-    assert conclusion in printed.err
+    assert printed.err.splitlines()[-1].startswith("Recommendation:")
+    assert len(summary["remaining_passages"]) == is_narrow
+    assert any(each["suffices"] for each in summary["setups"]) != is_narrow
+    assert (tmp_path / "out/mounting.pdf").read_bytes().startswith(b"%PDF")
     section = (tmp_path / "out/anchors.yaml").read_text()
     (tmp_path / "team.yaml").write_text(f"team: lab\nrobots: [r1]\ninsecure: true\n{section}")
     written = TeamFile.read(tmp_path / "team.yaml").configuration.beacons
-    suffices = any(each["suffices"] for each in summary["setups"])
-    assert len(written) == (4 if suffices else 16)
+    assert len(written) == (summary["recommended_anchors"] or 4)
+    assert is_narrow or summary["recommended_anchors"] == 0
     assert all(list(at) == summary["anchors"][name] for name, at in written.items())
     with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
         page.wait_for_selector("body[data-ready=yes]")
         assert "<script>hall" in page.locator("#title").inner_text()
         assert page.locator("#setups th").all_inner_texts() == ["", *setups]
-        assert page.locator("#passages").count() == (not suffices)
+        assert page.locator("#passages").count() == is_narrow

@@ -55,7 +55,7 @@ class Options:
     walls: WallKind = "light"
     """Light walls are racks and partitions, and heavy ones are masonry."""
     anchors: Anchors = 0
-    """Further anchors: their positions as in "0.5,0.5 29,1", or their number, which are planned on the map."""
+    """Further anchors: their positions as in "0.5,0.5 29,1", a plan's anchors.yaml, or a number to plan on the map."""
     anchor_height: Annotated[float, arg(metavar="METERS")] = 0.0
     """The height of these anchors above the robots' frames."""
     rate: Annotated[float, arg(metavar="HZ")] = 5.0

@@ -17,7 +17,7 @@ TRUE_PATHS_NOTE = (
 )
 STEERING_NOTE = (
     "The robots steer by their estimates. One that touches a wall is put back on its path, so the errors hide that "
-    "harm. One run has few contacts, so try other seeds before you trust a small difference."
+    "harm. Contacts are rare, so compare setups by the share of the route on which the robots are slowed."
 )
 
 

@@ -2,7 +2,8 @@
 
 A Kalman filter predicts the covariance of a position along sample routes: odometry widens it, and each anchor in reach
 narrows it, less so behind walls. Anchors are added one by one, each where it raises the margins the most, as measured
-by the sum of their inverse squares. The plan knows neither a run's errands nor the walls' materials.
+by the sum of their inverse squares. They keep a spacing, as long as the walls have room for that. The plan knows
+neither a run's errands nor the walls' materials.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.occupancy.clearance import Clearance
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.se2 import Array
-from dgorl.simulation.floors.anchors import MOUNT_M, select_mounts
+from dgorl.simulation.floors.anchors import MOUNT_M, SPACING_M, select_mounts
 from dgorl.simulation.floors.planner import STEP_M, RoutePlanner
 from dgorl.simulation.floors.walls import CONSTRUCTIONS, Obstruction, TypicalWalls
 from dgorl.simulation.scenario import Scenario
@@ -106,18 +107,19 @@ def _draw_routes(planner: RoutePlanner, scenario: Scenario, random: np.random.Ge
 
 def _choose_mounts(planner: RoutePlanner, routes: Sequence[Array], scenario: Scenario) -> Array:
     samples = _sample_routes(planner, routes)
-    mounts = select_mounts(planner, samples.positions, max(MOST_MOUNTS, scenario.anchor_count))
+    mounts = select_mounts(planner, samples.positions, scenario.anchor_count, MOST_MOUNTS).round(2)
     walls = TypicalWalls(planner.site_map)
     offered = np.stack([_predict_information(walls, scenario, samples.positions, mount) for mount in mounts], axis=-1)
     total = np.zeros_like(offered[..., :1])
-    uses = np.zeros(len(mounts), int)
+    to_chosen = np.full(len(mounts), np.inf)
     chosen = []
     for _ in range(scenario.anchor_count):
-        best = int(np.where(uses == uses.min(), _sum_costs(samples, total, offered), np.inf).argmin())
+        is_allowed = to_chosen >= min(SPACING_M, to_chosen.max())
+        best = int(np.where(is_allowed, _sum_costs(samples, total, offered), np.inf).argmin())
         chosen.append(best)
-        uses[best] += 1
+        to_chosen = np.minimum(to_chosen, np.linalg.norm(mounts - mounts[best], axis=1))
         total += offered[..., best, None]
-    return mounts[chosen].round(2)
+    return mounts[chosen]
 
 
 def _sample_routes(planner: RoutePlanner, routes: Sequence[Array]) -> _Samples:

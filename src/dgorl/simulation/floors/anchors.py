@@ -14,6 +14,8 @@ from dgorl.simulation.floors.planner import RoutePlanner
 
 MOUNT_M = 0.1
 """An anchor hangs this far in front of its wall."""
+SPACING_M = 2.0
+"""Planned anchors keep this distance, because closer ones share their walls and thus their errors."""
 BESIDE_WALL_M = 0.4
 """A robot with at most this gap stands beside a wall."""
 WALL_LENGTH_M = 1.0
@@ -24,29 +26,35 @@ NEAR_ROUTE_M = 5.0
 
 def spread_anchors(planner: RoutePlanner, count: int) -> Array:
     """Return positions (count, 2) at the walls of the robots' space, each as far as possible from the earlier ones."""
-    candidates = _find_mounts(planner)
-    distances = np.hypot(*(candidates - planner.reachable.mean(axis=0)).T)
-    chosen = np.empty((count, 2))
-    for k in range(count):
-        chosen[k] = candidates[distances.argmax()]
-        to_newest = np.hypot(*(candidates - chosen[k]).T)
-        distances = np.minimum(distances, to_newest) if k else to_newest
-    return chosen.round(2)
+    at_walls, at_edges = _find_mounts(planner)
+    return _spread(planner, at_walls if len(at_walls) else at_edges, count)
 
 
-def select_mounts(planner: RoutePlanner, route_positions: Array, count: int) -> Array:
-    """Return at most ``count`` positions (N, 2) at the walls. They lie densest near some routes' points (M, 2)."""
-    mounts = _find_mounts(planner)
+def select_mounts(planner: RoutePlanner, route_positions: Array, anchor_count: int, choices: int) -> Array:
+    """Return up to ``choices`` positions (N, 2) for some anchors, or one for each. They lie densest near some routes.
+
+    The routes are given by their points (M, 2). If the walls are too short, any edge of the free space serves.
+    """
+    at_walls, at_edges = _find_mounts(planner)
+    # One anchor can block only one of the positions that are twice the spacing apart.
+    has_room = len(at_walls) > 0 and are_apart(_spread(planner, at_walls, anchor_count), 2 * SPACING_M)
+    mounts = at_walls if has_room else at_edges
     to_routes, _ = load_scipy("spatial").KDTree(route_positions).query(mounts)
     nearness = 1.0 / (1.0 + to_routes / NEAR_ROUTE_M)
     distances = np.full(len(mounts), np.inf)
     chosen = [int(nearness.argmax())]
-    while len(chosen) < count:
+    while len(chosen) < max(choices, anchor_count):
         distances = np.minimum(distances, np.hypot(*(mounts - mounts[chosen[-1]]).T))
         if distances.max() < MOUNT_M:
             break
         chosen.append(int((distances * nearness).argmax()))
     return mounts[chosen]
+
+
+def are_apart(positions: Array, spacing_m: float = SPACING_M) -> bool:
+    """Return whether all positions (N, 2) keep a distance from each other."""
+    distances = np.linalg.norm(positions[:, None] - positions, axis=2)
+    return bool((distances[np.triu_indices(len(positions), 1)] >= spacing_m).all())
 
 
 def check_anchors(site_map: OccupancyMap, positions: Sequence[tuple[float, float]]) -> None:
@@ -56,8 +64,18 @@ def check_anchors(site_map: OccupancyMap, positions: Sequence[tuple[float, float
             raise ConfigurationError(f"anchors: {site_map.describe_outside((x, y))}")
 
 
-def _find_mounts(planner: RoutePlanner) -> Array:
-    """Return positions (N, 2) in front of the walls. Without walls, any edge of the free space serves."""
+def _spread(planner: RoutePlanner, candidates: Array, count: int) -> Array:
+    distances = np.hypot(*(candidates - planner.reachable.mean(axis=0)).T)
+    chosen = np.empty((count, 2))
+    for k in range(count):
+        chosen[k] = candidates[distances.argmax()]
+        to_newest = np.hypot(*(candidates - chosen[k]).T)
+        distances = np.minimum(distances, to_newest) if k else to_newest
+    return chosen.round(2)
+
+
+def _find_mounts(planner: RoutePlanner) -> tuple[Array, Array]:
+    """Return positions (N, 2) in front of the walls, and positions (M, 2) along all edges of the free space."""
     gaps = planner.clearance.at(planner.reachable)
     beside = planner.reachable[gaps < gaps.min() + BESIDE_WALL_M]
     edges = planner.clearance.find_nearest_obstacles(beside)
@@ -65,7 +83,7 @@ def _find_mounts(planner: RoutePlanner) -> Array:
     mounts = edges + away * ((MOUNT_M + planner.clearance.half_diagonal) / np.hypot(*away.T))[:, None]
     is_wall = planner.site_map.states_at(edges) == OCCUPIED
     is_wall[is_wall] = _are_long(edges[is_wall])
-    return np.asarray(mounts[is_wall] if is_wall.any() else mounts)
+    return mounts[is_wall], mounts
 
 
 def _are_long(points: Array) -> np.typing.NDArray[np.bool_]:

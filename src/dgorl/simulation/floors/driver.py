@@ -42,6 +42,8 @@ class Drive:
     working_s: float = 0.0
     without_permit_s: float = 0.0
     slowed_s: float = 0.0
+    limited_m: float = 0.0
+    """The part of the distance with a speed limit, even if the robot is never faster than that."""
     contacts: list[Contact] = field(default_factory=list)
 
 
@@ -94,6 +96,8 @@ class Driver:
             self.drive.without_permit_s += step_s
         else:
             self.drive.driven_m += speed * step_s
+            if self._speed_limit < inf:
+                self.drive.limited_m += speed * step_s
             self._believed = se2.compose(self._believed, se2.arc((speed, 0.0, turn_rate), step_s))
         if is_slowed and wanted[0]:
             self.drive.slowed_s += step_s

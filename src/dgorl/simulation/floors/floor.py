@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
+from dataclasses import replace
 from functools import partial
 from itertools import cycle
 from math import pi
@@ -50,14 +51,7 @@ class Floor:
                 raise
             self._planner = self._make_planner(0.0)
         self.anchors = {f"a{k}": (x, y) for k, (x, y) in enumerate(self._place_anchors().tolist(), 1)}
-        self.walls: Walls | None = Walls(self.site_map, scenario.walls, scenario.generator("walls"))
-        """None stands for radios above all obstacles."""
-        self._visited: list[Array] = []
-        # The first robot chooses last, because it may have a lidar, and its errands then show nothing about the floor.
-        drives = [self._drive(number) for number in reversed(range(scenario.robots))]
-        self._motions, self._errands = zip(*reversed(drives), strict=True)
-        self.docks: Array = self.poses(np.zeros(1))[0]
-        """The initial poses (N, 3)."""
+        self._draw_walls_and_errands()
 
     @property
     def planner(self) -> RoutePlanner:
@@ -68,6 +62,13 @@ class Floor:
         """Return this floor with fewer anchors. The robots' errands and the walls stay the same."""
         floor = copy(self)
         floor.anchors = dict(list(self.anchors.items())[:count])
+        return floor
+
+    def with_seed(self, seed: int) -> Floor:
+        """Return this floor with the walls' materials and the errands of another seed. The anchors stay the same."""
+        floor = copy(self)
+        floor._scenario = replace(self._scenario, seed=seed)
+        floor._draw_walls_and_errands()
         return floor
 
     def repeat_errands(self, number: int) -> Iterator[Errand]:
@@ -127,6 +128,17 @@ class Floor:
         if self._scenario.anchor_placement == "spread":
             return spread_anchors(self._planner, anchors)
         return plan_anchors(self._planner, self._scenario)
+
+    def _draw_walls_and_errands(self) -> None:
+        scenario = self._scenario
+        self.walls: Walls | None = Walls(self.site_map, scenario.walls, scenario.generator("walls"))
+        """None stands for radios above all obstacles."""
+        self._visited: list[Array] = []
+        # The first robot chooses last, because it may have a lidar, and its errands then show nothing about the floor.
+        drives = [self._drive(number) for number in reversed(range(scenario.robots))]
+        self._motions, self._errands = zip(*reversed(drives), strict=True)
+        self.docks: Array = self.poses(np.zeros(1))[0]
+        """The initial poses (N, 3)."""
 
     def _drive(self, number: int) -> tuple[Array, list[Errand]]:
         scenario = self._scenario

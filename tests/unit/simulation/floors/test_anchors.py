@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from scipy.spatial.distance import pdist
 
 from dgorl import Range, Scenario, simulate
 from dgorl.occupancy.files import MAP_FILE, write_map
@@ -35,6 +36,20 @@ def test_fewer_anchors_are_the_first_of_more_whatever_the_seed():
     more = Floor(replace(TEAM, anchors=5, seed=1)).anchors
     assert few.items() < more.items()
     assert len(set(more.values())) == 5
+
+
+def test_planned_anchors_keep_two_meters_apart_although_one_door_needs_them_all():
+    anchors = plan_anchors(RoutePlanner(THREE_ROOMS, 0.22), replace(TEAM, goals=[(4, 5), (6, 5)], anchors=16))
+    assert pdist(anchors).min() >= 2
+
+
+@pytest.mark.long
+def test_a_floor_with_another_seed_equals_a_new_one():
+    floor = Floor(TEAM)
+    times = np.arange(5.0)
+    before = floor.poses(times)
+    np.testing.assert_array_equal(floor.with_seed(1).poses(times), Floor(replace(TEAM, seed=1)).poses(times))
+    np.testing.assert_array_equal(floor.poses(times), before)
 
 
 def test_spread_anchors_remain_available():
