@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -25,6 +26,8 @@ _CODECS = {
 }
 """The codec for each encoding that may be detected. Latin-1 stands for Windows-1252, because any bytes fit it."""
 _SAMPLE_BYTES = 2**18
+_DECIDING_LINES = re.compile(rb"\A[\0-\x7f]*.{0,1024}[^\n]*\n?", re.DOTALL)
+"""The lines up to 1 kB after the first byte that is not ASCII. A damaged later line thus cannot change all names."""
 _CUT_END = bytes([0, *range(128, 256)])
 """A power loss leaves zeros, and perhaps the beginning of a character."""
 _BINARY_FORMATS = {
@@ -87,16 +90,18 @@ def read_text(path: Path) -> str:
 
 
 def _detect_encoding(start: bytes) -> str:
-    sample = start.rstrip(_CUT_END)
+    sample = _DECIDING_LINES.findall(start)[0].rstrip(_CUT_END)
     sample += bytes(-len(sample) % 4)  # UTF-16 and UTF-32 need whole units.
     matches = from_bytes(sample, cp_isolation=list(_CODECS), threshold=inf, preemptive_behaviour=False)
     # The library's own ranking is made for prose, and takes a UTF-8 table with the robot `Ü1` for Windows-1252.
-    return _CODECS[max(matches, key=_measure_ascii_share).encoding]
+    return _CODECS[max(matches, key=_rate_reading).encoding]
 
 
-def _measure_ascii_share(match: CharsetMatch) -> float:
-    text = str(match)
-    return len(text.encode("ascii", "ignore").replace(b"\0", b"")) / max(len(text), 1)
+def _rate_reading(match: CharsetMatch) -> tuple[float, bool]:
+    """Return the share of ASCII, in which zeros count against a reading. UTF-8 wins a tie."""
+    text = str(match).rstrip("\0")
+    ascii_count = len(text.encode("ascii", "ignore"))
+    return (ascii_count - 2 * text.count("\0")) / max(len(text), 1), match.encoding == "utf_8"
 
 
 def _replace_cut_end(error: UnicodeError) -> tuple[str, int]:

@@ -40,3 +40,15 @@ def test_a_first_accent_that_the_detection_misses_is_refused(path: Path, text: s
     path.write_bytes(text.encode("cp1252"))
     with pytest.raises(LogError, match=r"Caf.xe9.*UTF-8"):
         read_text(path)
+
+
+def test_a_cut_in_the_middle_of_a_table_is_refused(path: Path) -> None:
+    path.write_bytes(("t,from,to\n" + 200 * "1,r1,Ü1\n" + "2,r1,Ü").encode()[:-1] + "\n3,r1,Ü1\n".encode())
+    with pytest.raises(LogError, match="UTF-8"), open_text(path, may_be_cut=True) as file:
+        file.read()
+
+
+@pytest.mark.parametrize("text", ["", "\n", "a", "{}", "{}\n", "1,a\n" + 500 * "\0" + "2,a\n"], ids=len)
+def test_tiny_files_and_a_hole_of_zeros_are_utf_8(path: Path, text: str) -> None:
+    path.write_text(text, "utf-8")
+    assert read_text(path) == text
