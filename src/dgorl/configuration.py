@@ -262,7 +262,7 @@ class StatusLimits:
     """The limits on uncertainty and data age within which a peer counts as located."""
 
     accuracy: float = 1.0
-    """Largest position standard deviation of a located peer, in meters."""
+    """Largest position standard deviation of a located peer, in meters. A close peer needs down to a third of it."""
     accuracy_per_metre: float = 0.15
     """The limit on the position standard deviation as a fraction of the peer's distance. The larger limit applies."""
     heading: float = 20.0

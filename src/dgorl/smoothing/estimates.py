@@ -109,7 +109,8 @@ class GroupEstimates:
         )
 
     def _classify(self, ego: Piece, peer: Piece, seen: Relative) -> tuple[Status, Reason]:
-        status, reason = classify(ego.key.robot, seen.pose, seen.covariance, self._configuration)
+        is_world = peer == WORLD_PIECE
+        status, reason = classify(ego.key.robot, seen.pose, seen.covariance, self._configuration, is_world=is_world)
         if peer.key.beacon and status is not Status.UNOBSERVABLE:
             return Status.POSITION, Reason(ReasonCode.BEACON)
         return status, reason

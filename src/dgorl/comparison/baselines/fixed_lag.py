@@ -144,7 +144,7 @@ class FixedLagTeam:
                 peers[peer] = PeerEstimate(None, None, Status.ISOLATED, 0.0, age, reason)
                 continue
             pose, covariance, tangent = relatives[peer]
-            status, why = classify(robot, pose, covariance, self.configuration)
+            status, why = classify(robot, pose, covariance, self.configuration, is_world=peer == WORLD)
             peers[peer] = PeerEstimate(pose, covariance, status, 1.0, age, why.text, tangent_covariance=tangent)
         return Estimate(robot, now, peers, dict(self.history.rejected), lambda: _graph(robot, peers))
 

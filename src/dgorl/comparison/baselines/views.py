@@ -50,12 +50,14 @@ def team_view(
             continue
         peers[peer] = _known_peer(robot, relative(own, other, bounded=bounded), age, configuration)
     if own is not None:
-        peers[WORLD] = _known_peer(robot, _of_world(own), 0.0, configuration)
+        peers[WORLD] = _known_peer(robot, _of_world(own), 0.0, configuration, is_world=True)
     return Estimate(robot, now, peers, dict(rejected), lambda: _graph(robot, peers))
 
 
-def _known_peer(robot: str, result: Relative, age: float, configuration: Configuration) -> PeerEstimate:
-    status, reason = classify(robot, result.pose, result.covariance, configuration)
+def _known_peer(
+    robot: str, result: Relative, age: float, configuration: Configuration, *, is_world: bool = False
+) -> PeerEstimate:
+    status, reason = classify(robot, result.pose, result.covariance, configuration, is_world=is_world)
     return PeerEstimate(
         result.pose, result.covariance, status, 1.0, age, reason.text, tangent_covariance=result.tangent
     )

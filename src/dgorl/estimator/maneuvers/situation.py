@@ -83,7 +83,7 @@ class _AllPairs:
         if observer.beacon:
             return 0.0
         pose, covariance, _ = self.relative(observer, peer)
-        position, accuracy, heading = measure_uncertainty(pose, covariance, self._limits)
+        position, accuracy, heading = measure_uncertainty(pose, covariance, self._limits, is_peer=True)
         return max(position / accuracy, 0.0 if peer.beacon else heading / self._limits.heading)
 
 
@@ -234,7 +234,8 @@ class Situation:
         if observer.beacon or hypot(*self.twists[robot][:2]) >= TUNING.formation_speed_m_s:
             return False
         seen = [pairs.relative(observer, robot) for pairs in self._merged if pairs.has(observer, robot)]
-        limits = (measure_uncertainty(pose, covariance, self.configuration.status) for pose, covariance, _ in seen)
+        status = self.configuration.status
+        limits = (measure_uncertainty(pose, covariance, status, is_peer=True) for pose, covariance, _ in seen)
         return any(sigma <= accuracy for sigma, accuracy, _ in limits)
 
     def whitening(self, pair: Pair, speed: float, times: Array) -> Array:

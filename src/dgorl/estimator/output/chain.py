@@ -33,6 +33,7 @@ from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import first_order, with_second_order
 from dgorl.estimator.output.status import classify
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
 
@@ -99,7 +100,8 @@ def chain(
             reason_code=ReasonCode.NOT_LINKED,
         )
     pose, covariance, tangent = compose_steps(steps)
-    status, reason = classify(ego, pose, covariance, configuration or Configuration(), first_order(pose, tangent))
+    linear = first_order(pose, tangent)
+    status, reason = classify(ego, pose, covariance, configuration or Configuration(), linear, is_world=peer == WORLD)
     age = min((known[peer].age for known in estimates.values() if peer in known), default=inf)
     return PeerEstimate(pose, covariance, status, 1.0, age, reason.text, "", (), tangent, reason_code=reason.code)
 

@@ -105,7 +105,9 @@ class Predictor(NamedTuple):
             for name, each in moving.items():
                 seen, *hypotheses = islice(moved, len(each.poses))
                 peer = _moved_peer(peers[name], seen, hypotheses, own, each)
-                peers[name] = self._lower_status(without_heading(peer) if name in tags else peer, seen, own, elapsed)
+                peers[name] = self._lower_status(
+                    name, without_heading(peer) if name in tags else peer, seen, own, elapsed
+                )
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
         arrived = self.fresh_data.take(estimate, now)
         return defer(
@@ -130,19 +132,20 @@ class Predictor(NamedTuple):
             travel += elapsed * top_speed(configuration, name)
         return _widen(bounds, travel)
 
-    def _lower_status(self, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
+    def _lower_status(self, name: str, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
         if peer.status not in (Status.TRACKED, Status.POSITION):
             return peer
         pose, covariance, _ = seen
         ego = self.estimate.robot
         configuration = self.configuration
-        status, reason = classify(ego, pose, covariance, configuration)
+        status, reason = classify(ego, pose, covariance, configuration, is_world=name == WORLD)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
         if ego != WORLD:
             age = self.dead_reckoning.odometry_age(ego, self.estimate.stamp + elapsed) if own.age is None else own.age
-            reason = blame_own_odometry(ego, seen, status, own.predicted_noise, age, configuration) or reason
+            noise = own.predicted_noise
+            reason = blame_own_odometry(ego, seen, status, noise, age, configuration, is_world=name == WORLD) or reason
         return changed(
             peer, status=status, reason=reason.text, reason_code=reason.code, resolve_by=reason.remedy or _WAIT
         )

@@ -11,6 +11,7 @@ from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
 from dgorl.estimator.output.reasons import Reason, because
+from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.store.view import MeasurementView
@@ -19,20 +20,27 @@ from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
 
-def measure_uncertainty(pose: Array, covariance: Array, limits: StatusLimits) -> tuple[float, float, float]:
-    """Return a peer's largest position σ in meters, the limit on that σ at its distance, and its heading σ in degrees.
+def measure_uncertainty(
+    pose: Array, covariance: Array, limits: StatusLimits, *, is_peer: bool = False
+) -> tuple[float, float, float]:
+    """Return a pose's largest position σ in meters, the limit on that σ at its distance, and its heading σ in degrees.
 
-    ``pose`` (3,) and the ``covariance`` (3, 3) of (x, y, theta) are in the observing robot's frame.
+    ``pose`` (3,) and the ``covariance`` (3, 3) of (x, y, theta) are in the observing robot's frame. Unlike the origin
+    of a frame, a peer must also be known to lie on one side of that robot.
     """
     x, y, _ = pose.tolist()
     (xx, xy, _), (_, yy, _), (_, _, tt) = covariance.tolist()
-    limit = max(limits.accuracy, limits.accuracy_per_metre * hypot(x, y))
+    distance = hypot(x, y)
+    limit = limits.accuracy
+    if is_peer:
+        limit = min(limit, max(distance / OUTPUT.side_sigmas, OUTPUT.least_accuracy_share * limit))
+    limit = max(limit, limits.accuracy_per_metre * distance)
     return major_sigma(xx, xy, yy), limit, degrees(sqrt(max(tt, 0.0)))
 
 
-def is_tracked(pose: Array, covariance: Array, limits: StatusLimits) -> bool:
+def is_tracked(pose: Array, covariance: Array, limits: StatusLimits, *, is_peer: bool = False) -> bool:
     """Return whether a peer's position and heading are both certain enough. See :func:`measure_uncertainty`."""
-    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
+    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits, is_peer=is_peer)
     return sigma <= accuracy and heading <= limits.heading
 
 
@@ -50,15 +58,22 @@ class _Directions(NamedTuple):
 
 
 def classify(
-    ego: str, pose: Array, covariance: Array, configuration: Configuration, linear: Array | None = None
+    ego: str,
+    pose: Array,
+    covariance: Array,
+    configuration: Configuration,
+    linear: Array | None = None,
+    *,
+    is_world: bool = False,
 ) -> tuple[Status, Reason]:
     """Return the status of a peer with one accepted pose, and the reason why it is not tracked.
 
     ``pose`` (3,) and ``covariance`` (3, 3) of (x, y, theta) are in the frame of ``ego``. ``linear`` is the covariance
-    without its second-order term, which shows better which direction is uncertain.
+    without its second-order term, which shows better which direction is uncertain. With ``is_world``, the pose is the
+    origin of the world.
     """
     limits = configuration.status
-    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits)
+    sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits, is_peer=not is_world)
     accuracy = limits.accuracy if ego == WORLD else accuracy  # The origin of the world may be anywhere.
     if not (isfinite(sigma) and isfinite(heading)) or sigma > accuracy:
         directions = _Directions(ego, pose, covariance if linear is None else linear, accuracy, radians(limits.heading))
@@ -70,7 +85,14 @@ def classify(
 
 
 def blame_own_odometry(
-    ego: str, seen: Relative, status: Status, noise: Array, age: float, configuration: Configuration
+    ego: str,
+    seen: Relative,
+    status: Status,
+    noise: Array,
+    age: float,
+    configuration: Configuration,
+    *,
+    is_world: bool = False,
 ) -> Reason | None:
     """Return the reason to report if the ego's own late odometry has lowered a peer to ``status``, or None.
 
@@ -79,7 +101,7 @@ def blame_own_odometry(
     if age <= STORE.missing_odometry_s:
         back = se2.adjoint(se2.inverse(seen.pose))
         covariance = with_second_order(seen.pose, first_order(seen.pose, seen.tangent - back @ noise @ back.T))
-        if classify(ego, seen.pose, covariance, configuration)[0] is status:
+        if classify(ego, seen.pose, covariance, configuration, is_world=is_world)[0] is status:
             return None
     return because(ReasonCode.OWN_ODOMETRY_LATE, robot=ego, seconds=age)
 

@@ -13,6 +13,10 @@ class OutputTuning:
     """A prediction also reads this many seconds of the odometry that its update used, for twists and gyro biases."""
     drivable_heading_sigma_rad: float = 0.5
     """No robot may drive with a less certain heading. This is twice the σ of a pose from RViz, which must suffice."""
+    side_sigmas: float = 2.0
+    """A located peer is at least this many σ away. Otherwise it may be on the other side of the robot."""
+    least_accuracy_share: float = 1 / 3
+    """That never asks for less than this share of ``status.accuracy``, because a drone may be right above another."""
     different_clocks_s: float = 60.0
     """A robot is taken to use two clocks if its odometry and its other measurements are further apart than this."""
     log_odds_sigma: float = 2.0

@@ -142,7 +142,7 @@ class RobotView:
             fault = because(WITHHOLDINGS[status].reason_code, robot=self.testimony.culprit)
         if fault is not None:
             return self._with_pose(None, seen, Status.UNOBSERVABLE, fault, 0.0)
-        return self._with_pose(None, seen, *self._classify(seen), 0.0)
+        return self._with_pose(None, seen, *self._classify(seen, is_world=True), 0.0)
 
     def _motion_of(self, segment: Segment | None) -> tuple[Twist, bool]:
         if segment is None:
@@ -414,23 +414,26 @@ class RobotView:
         robots = (segment for segment in segments if not segment.key.beacon)
         return next((t.key.robot for t in robots if is_stationary(t, self._now - STATIONARY_SPAN_S, self._now)), None)
 
-    def _classify(self, seen: Relative, *, has_heading: bool = True) -> tuple[Status, Reason]:
+    def _classify(self, seen: Relative, *, has_heading: bool = True, is_world: bool = False) -> tuple[Status, Reason]:
         """Classify a peer by its covariance. The reason says if the ego's own late odometry is the cause."""
         view = self._view
         own = self._own
         now = self._now
         assert own is not None
         is_lost = self._robot in self._contradicted
-        if not is_lost and is_tracked(seen.pose, seen.covariance, view.configuration.status):
+        if not is_lost and is_tracked(seen.pose, seen.covariance, view.configuration.status, is_peer=not is_world):
             return Status.TRACKED, _NO_REASON
         linear = first_order(seen.pose, seen.tangent)
         if not has_heading:  # The reason must not name it as an uncertain direction.
             linear[2, :] = linear[:, 2] = 0.0
-        status, reason = classify(self._robot, seen.pose, seen.covariance, view.configuration, linear)
+        status, reason = classify(
+            self._robot, seen.pose, seen.covariance, view.configuration, linear, is_world=is_world
+        )
         status = Status.UNOBSERVABLE if is_lost else status
         if (age := now - own.core.reported_until(now)) > 0.0:
             noise = own.core.prediction_covariance(now, view.motion)
-            reason = blame_own_odometry(self._robot, seen, status, noise, age, view.configuration) or reason
+            late = blame_own_odometry(self._robot, seen, status, noise, age, view.configuration, is_world=is_world)
+            reason = late or reason
         return status, reason
 
     def _fault(

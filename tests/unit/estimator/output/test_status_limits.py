@@ -49,6 +49,15 @@ def test_the_status_changes_at_its_limits(pose, entries, status):
     assert is_tracked(pose, covariance(**entries), SETTINGS.status) == (status is Status.TRACKED)
 
 
+@pytest.mark.parametrize(("distance", "limit"), [(0.0, 1 / 3), (0.48, 1 / 3), (1.3, 0.65), (2.5, 1.0)])
+def test_a_close_peer_is_located_only_if_its_side_is_known(distance, limit):
+    pose = np.array([0.0, distance, 0.0])
+    assert classify("a", pose, covariance(xx=(0.99 * limit) ** 2), SETTINGS)[0] is Status.TRACKED
+    assert classify("a", pose, covariance(xx=(1.01 * limit) ** 2), SETTINGS)[0] is Status.UNOBSERVABLE
+    assert classify("a", pose, covariance(xx=0.99), SETTINGS, is_world=True)[0] is Status.TRACKED
+    assert classify(WORLD, pose, covariance(xx=0.99), SETTINGS)[0] is Status.TRACKED
+
+
 def test_the_distance_from_the_origin_of_the_world_allows_no_larger_error():
     assert classify(WORLD, FAR, covariance(xx=1.1), SETTINGS)[0] is Status.UNOBSERVABLE
 
