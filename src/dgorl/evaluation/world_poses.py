@@ -11,7 +11,7 @@ import numpy as np
 
 from dgorl.configuration import StatusLimits
 from dgorl.estimate import TeamFrameStatus
-from dgorl.estimator.output.chain import Step
+from dgorl.estimator.output.chain import UncertainPose
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.world.fixes.tuning import FIXES
 from dgorl.evaluation.records import PairRecord, Records
@@ -82,7 +82,7 @@ def _describe_uncertainty(seen: list[PairRecord], limits: StatusLimits) -> tuple
     for record in seen:
         if record.tangent is not None:
             for k in np.flatnonzero(np.isfinite(record.tangent).all(axis=(1, 2))):
-                own = Step(record.pose[k], record.tangent[k]).inverted()
+                own = UncertainPose(record.pose[k], record.tangent[k]).inverted()
                 rows.append(measure_uncertainty(np.zeros(3), own.tangent, limits))
     if not rows:
         return None

@@ -83,7 +83,7 @@ class Defect(Enum):
         return SensorFault(robot, "odometry", since, symptom, f"its {used} are used", advice, Code.ODOMETRY_FORM)
 
 
-class Step(NamedTuple):
+class PoseChange(NamedTuple):
     """The motion between two poses, from ``start`` to ``end`` in seconds.
 
     ``chord`` is x + iy in meters in the frame of the first pose, and ``moved`` is the same in the fixed frame.
@@ -187,7 +187,7 @@ class FormCheck:
         if self._found and self._found[0] is Defect.NO_POSES and min(map(abs, self._unseen)) == inf:
             self._found, self.form = None, self._first  # The poses only began late.
 
-    def is_sudden(self, before: Step, step: Step) -> bool:
+    def is_sudden(self, before: PoseChange, step: PoseChange) -> bool:
         """Return whether the poses depart from the twists much more, or much less, than in another step."""
         if step.twists is None or (own := step.by_twist) is None or (other := before.by_twist) is None:
             return False
@@ -201,7 +201,7 @@ class FormCheck:
             )
         )
 
-    def is_correction(self, before: Step, step: Step, following: Step) -> bool:
+    def is_correction(self, before: PoseChange, step: PoseChange, following: PoseChange) -> bool:
         """Return whether the pose jumped in one step, while the twists and the steps on both sides did not."""
         if not (self.is_sudden(before, step) and self.is_sudden(following, step)):
             return False
@@ -212,7 +212,7 @@ class FormCheck:
             self._choose(Defect.CORRECTED)
         return True
 
-    def compare(self, step: Step) -> None:
+    def compare(self, step: PoseChange) -> None:
         """Take a step that is not a jump."""
         if step.twists is None or (by_twist := step.by_twist) is None:
             return

@@ -17,7 +17,7 @@ from dgorl import se2
 from dgorl.measurements import LONGEST, Displacement, Movement, Odometry
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.forms import Defect, Form, FormCheck, Step
+from dgorl.sensing.forms import Defect, Form, FormCheck, PoseChange
 from dgorl.sensing.measurement_arrays import odometry_from_columns
 from dgorl.sensing.screening import PoseScreen, PoseVerdict
 from dgorl.sensing.twist_doubt import TwistDoubt
@@ -118,9 +118,9 @@ class OdometryStream:
         self._doubt = TwistDoubt()
         self._last: Sample | None = None
         self._last_posed: Sample | None = None
-        self._before: deque[Step] = deque(maxlen=_LIMITS.intervals)
-        self._held: Step | None = None
-        self._last_moving: Step | None = None
+        self._before: deque[PoseChange] = deque(maxlen=_LIMITS.intervals)
+        self._held: PoseChange | None = None
+        self._last_moving: PoseChange | None = None
         self._jumped: tuple[float, float] | None = None
         """The end of the last jump, and the distance in meters that a jump directly after it may still make up."""
         self._sum: tuple[float, float, complex, float] | None = None
@@ -165,7 +165,7 @@ class OdometryStream:
                 found += self._accept(step)
         return self._doubt.widen(found)
 
-    def finish(self, following: Step | None = None) -> list[Movement]:
+    def finish(self, following: PoseChange | None = None) -> list[Movement]:
         """Decide about a step that waits, and return it unless it is a jump. Call this after the last sample."""
         step, self._held = self._held, None
         if step is None:
@@ -181,12 +181,12 @@ class OdometryStream:
             return self._accept(step)
         return self._jump(step) if self._may_be_real(step) else self._break(step.start, _JUMP)
 
-    def _bridges_twists(self, step: Step) -> bool:
+    def _bridges_twists(self, step: PoseChange) -> bool:
         """Return whether a step spans a gap in the twists that are in use, with poses that have agreed with them."""
         is_gap = self.forms.form is Form.TWISTS and step.end - step.start > MAX_TWIST_HOLD_S
         return is_gap and self.forms.trusts_poses and not self._is_too_large(step, None)
 
-    def _may_be_real(self, step: Step) -> bool:
+    def _may_be_real(self, step: PoseChange) -> bool:
         """Return whether a jump may be motion that is reported at the wrong time: a turn, or the end of a freeze."""
         since = self._frozen_since(step.start)
         reach = _LIMITS.smallest_jump[0] + _LIMITS.rate_factor * _LIMITS.least_rate[0] * (step.end - since)
@@ -195,7 +195,7 @@ class OdometryStream:
         self._jumped = step.end, reach - abs(step.chord)
         return abs(step.chord) <= reach and self.forms.form is Form.POSES and step.start >= self._until
 
-    def _jump(self, step: Step) -> list[Movement]:
+    def _jump(self, step: PoseChange) -> list[Movement]:
         """Return a jump with a covariance that also covers a reset, so that the measurements between robots decide."""
         if step.start - (since := self._frozen_since(step.start)) > LONGEST_FREEZE_S:
             self.frozen.append((since, step.start))
@@ -208,7 +208,7 @@ class OdometryStream:
         covariance = position, 0.0, 0.0, position, 0.0, heading
         return [Displacement(self._source.robot, step.start, step.end, chord.real, chord.imag, step.turn, covariance)]
 
-    def _step_to(self, sample: Sample, previous: Sample | None) -> Step | None:
+    def _step_to(self, sample: Sample, previous: Sample | None) -> PoseChange | None:
         """Return the step from the last valid pose, or None if there is a gap or the sample has no valid pose."""
         last, pose = self._last_posed, sample.pose
         verdict = self._screen.judge(sample.stamp, pose, sample.variance)
@@ -233,10 +233,10 @@ class OdometryStream:
             chord, turn = moved * cmath.exp(-1j * last.pose[2]), remainder(pose[2] - last.pose[2], tau)
             is_compared = last is previous and duration <= MAX_TWIST_HOLD_S and not self._source.is_fixed
             twists = (last.twist, sample.twist) if is_compared and last.twist and sample.twist else None
-            return Step(last.stamp, sample.stamp, chord, turn, moved, twists)
+            return PoseChange(last.stamp, sample.stamp, chord, turn, moved, twists)
         return None
 
-    def _is_too_large(self, step: Step, following: Step | None) -> bool:
+    def _is_too_large(self, step: PoseChange, following: PoseChange | None) -> bool:
         """Return whether a step is far faster than the steps before it, and than the next if that continues it."""
         sizes = abs(step.chord), abs(step.turn)
         if sizes[0] <= _LIMITS.smallest_jump[0] and sizes[1] <= _LIMITS.smallest_jump[1]:
@@ -245,7 +245,7 @@ class OdometryStream:
         if following is not None and (following.moved * step.moved.conjugate()).real + following.turn * step.turn > 0:
             others.append(following)
 
-        def duration(of: Step) -> float:  # Messages that were held up arrive in a burst.
+        def duration(of: PoseChange) -> float:  # Messages that were held up arrive in a burst.
             return max(of.end - of.start, self._period.seconds)
 
         rates = [_LIMITS.least_rate, *((abs(s.chord) / duration(s), abs(s.turn) / duration(s)) for s in others)]
@@ -254,7 +254,7 @@ class OdometryStream:
             size > least + limit for size, least, limit in zip(sizes, _LIMITS.smallest_jump, limits, strict=True)
         )
 
-    def _accept(self, step: Step, *, is_compared: bool = True) -> list[Movement]:
+    def _accept(self, step: PoseChange, *, is_compared: bool = True) -> list[Movement]:
         self._before.append(step if is_compared else self._before[-1])
         if step.chord or step.turn:
             self._last_moving = step

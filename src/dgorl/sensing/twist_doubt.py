@@ -12,7 +12,7 @@ from dgorl.findings import Code
 from dgorl.measurements import SMALLEST_SIGMA, Displacement, Movement
 from dgorl.sensing.disagreement import DISAGREEMENT, WIDENED, Disagreement
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.forms import Step
+from dgorl.sensing.forms import PoseChange
 from dgorl.sensing.gyro_check import CHECK
 from dgorl.sensing.rest import motion_of
 
@@ -60,7 +60,7 @@ class TwistDoubt:
         advice = "turn the robot slowly and compare both; set `use: poses` or `use: twists` in a map for the right one"
         return [SensorFault(robot, "odometry", self._since, symptom, WIDENED, advice, Code.TURNS_DISAGREE)]
 
-    def compare(self, step: Step) -> None:
+    def compare(self, step: PoseChange) -> None:
         """Take a step that is not a jump."""
         if (by_twist := step.by_twist) is None:
             return

@@ -14,7 +14,7 @@ from dgorl import Bearing, Fix, Log, Odometry, Range, Witness, se2
 from dgorl.estimator.events import collect_events
 from dgorl.estimator.expansion.hypotheses import Hypothesis, HypothesisSet
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
-from dgorl.estimator.integrity.record import Finding, Stance
+from dgorl.estimator.integrity.record import PoseFinding, Stance
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence
 from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map
 from dgorl.estimator.store.segments import WORLD_KEY
@@ -111,7 +111,7 @@ def test_a_range_through_a_heavy_wall_chooses_between_them(route):
 
 def dispute(checkpoint, key):
     records = checkpoint.world.records
-    disputed = records[key].adding(Finding(Witness.OPERATOR, Stance.REFUTES, checkpoint.stamp))
+    disputed = records[key].adding(PoseFinding(Witness.OPERATOR, Stance.REFUTES, checkpoint.stamp))
     return replace(checkpoint, world=replace(checkpoint.world, records=records.updated({key: disputed})))
 
 

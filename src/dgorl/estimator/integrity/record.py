@@ -54,7 +54,7 @@ class OperatorPose(NamedTuple):
     """Whether the robot has turned while the pose was held back."""
 
 
-class Finding(NamedTuple):
+class PoseFinding(NamedTuple):
     """What one witness has found at ``stamp`` seconds. ``travel_m`` is the travel from then to a checkpoint."""
 
     witness: Witness
@@ -80,11 +80,11 @@ class Finding(NamedTuple):
 class PoseRecord(NamedTuple):
     """The findings that count for one robot's world pose, oldest first."""
 
-    findings: tuple[Finding, ...] = ()
+    findings: tuple[PoseFinding, ...] = ()
     is_unverified: bool = False
     """Whether the pose has come from a fix or a restart, and the ranges have not agreed with it for long enough."""
 
-    def by(self, *witnesses: Witness) -> list[Finding]:
+    def by(self, *witnesses: Witness) -> list[PoseFinding]:
         """Return the findings of some witnesses."""
         return [each for each in self.findings if each.witness in witnesses]
 
@@ -95,7 +95,7 @@ class PoseRecord(NamedTuple):
         total = Stance(max([min(sum(against), Stance.REFUTES), *against]))
         return Stance.SUPPORTS if total < Stance.DOUBTS and Stance.SUPPORTS in stances else total
 
-    def gravest(self, *witnesses: Witness) -> Finding:
+    def gravest(self, *witnesses: Witness) -> PoseFinding:
         """Return the gravest finding of some witnesses, who must have one."""
         return max(self.by(*witnesses), key=lambda each: each.stance)
 
@@ -108,7 +108,7 @@ class PoseRecord(NamedTuple):
         return self.stance_of(*witnesses) >= Stance.DOUBTS
 
     @property
-    def operator(self) -> Finding | None:
+    def operator(self) -> PoseFinding | None:
         """The finding of the last pose that an operator has set. It refutes the estimate while it is held back."""
         return next(iter(self.by(Witness.OPERATOR)), None)
 
@@ -117,7 +117,7 @@ class PoseRecord(NamedTuple):
         kept = (each for each in self.findings if each.witness is not witness or stance not in (None, each.stance))
         return PoseRecord(tuple(kept), self.is_unverified)
 
-    def adding(self, *findings: Finding) -> PoseRecord:
+    def adding(self, *findings: PoseFinding) -> PoseRecord:
         """Return the record with further findings."""
         return PoseRecord((*self.findings, *findings), self.is_unverified)
 
@@ -125,7 +125,7 @@ class PoseRecord(NamedTuple):
 _EMPTY = PoseRecord()
 
 
-def record_for(keys: Iterable[SegmentKey], finding: Finding) -> dict[SegmentKey, PoseRecord]:
+def record_for(keys: Iterable[SegmentKey], finding: PoseFinding) -> dict[SegmentKey, PoseRecord]:
     """Return for each of some robots a record with one finding."""
     return dict.fromkeys(keys, PoseRecord((finding,)))
 
@@ -144,7 +144,7 @@ class PoseRecords:
         """Return the records with some of them replaced."""
         return PoseRecords(self.stamp, {**self.records, **records})
 
-    def travel_since(self, finding: Finding, segment: Segment, now: float) -> float:
+    def travel_since(self, finding: PoseFinding, segment: Segment, now: float) -> float:
         """Return how far a robot has traveled from a finding to ``now`` seconds, in meters."""
         return finding.travel_m + measure_travel(segment, max(finding.stamp, self.stamp), now)
 

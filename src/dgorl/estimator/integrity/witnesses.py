@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from dgorl.estimate import Witness
 from dgorl.estimator.integrity.independence import follows_operator
-from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.fix_tests import FixTests, LinkSupport, Source
@@ -60,15 +60,15 @@ def _is_frame_refuted(tests: FixTests) -> bool:
 
 def hear_fixes(
     records: PoseRecords, key: SegmentKey, tests: FixTests, distrusted: Collection[str] = ()
-) -> Iterator[Finding]:
+) -> Iterator[PoseFinding]:
     """Yield what the fixes say about a robot's pose. Those of ``distrusted`` robots do not outlast their odometry."""
     rejected = tests.rejected.get(key)
     if rejected is not None and follows_operator(rejected, records[key]):
-        yield Finding(Witness.FIXES, Stance.SUPPORTS, rejected.wrong_since)
+        yield PoseFinding(Witness.FIXES, Stance.SUPPORTS, rejected.wrong_since)
         return
     stamps = [each.stamp for each in tests.accepted if each.key == key]
     if stamps and max(stamps) > records.stamp:
-        yield Finding(Witness.FIXES, Stance.SUPPORTS, max(stamps))
+        yield PoseFinding(Witness.FIXES, Stance.SUPPORTS, max(stamps))
     elif stamps:  # The record has had that fix since its checkpoint, unless it has expired.
         yield from (each for each in records[key].by(Witness.FIXES) if each.stance is Stance.SUPPORTS)
     wrong = [each for each in tests.wrong if each.key == key]
@@ -81,26 +81,26 @@ def hear_fixes(
     elif wrong:
         yield _contradict(Stance.OUTVOTED, wrong)
     elif doubted := rejected or next((each for each in tests.degraded if each.key == key), None):
-        yield Finding(Witness.FIXES, Stance.DOUBTS, doubted.stamp)
+        yield PoseFinding(Witness.FIXES, Stance.DOUBTS, doubted.stamp)
 
 
-def _contradict(stance: Stance, sources: Collection[Source]) -> Finding:
+def _contradict(stance: Stance, sources: Collection[Source]) -> PoseFinding:
     longest = max(sources, key=lambda each: each.wrong_s)
-    return Finding(Witness.FIXES, stance, longest.wrong_since, lasted_s=longest.wrong_s)
+    return PoseFinding(Witness.FIXES, stance, longest.wrong_since, lasted_s=longest.wrong_s)
 
 
-def _hear_ranges(record: PoseRecord, key: SegmentKey, tests: TrackerTests) -> Iterator[Finding]:
+def _hear_ranges(record: PoseRecord, key: SegmentKey, tests: TrackerTests) -> Iterator[PoseFinding]:
     links = tests.fixes.links.get(key, _UNMEASURED)
     witness = Witness.ANCHORS if tests.fixes.is_surveyed else Witness.PEERS
     if key in tests.inconsistent:
-        yield Finding(witness, Stance.REFUTES, tests.now)
+        yield PoseFinding(witness, Stance.REFUTES, tests.now)
     elif links.is_agreed:
         for each, stamp in ((Witness.ANCHORS, links.anchor_at), (Witness.PEERS, links.peer_at)):
             if tests.now - stamp <= STATISTICS.filter.fix_pause_s:
-                yield Finding(each, Stance.SUPPORTS, stamp)
+                yield PoseFinding(each, Stance.SUPPORTS, stamp)
     elif links.is_measured_at(tests.now):
         # Links that do not fit may only be blocked. That weighs more against a pose that they have never fitted.
         pose = record.operator.pose if record.operator else None
         is_insisted = key in tests.fixes.vouched_for and pose is not None and pose.is_repeated
         is_new = key in tests.unverified and not is_insisted
-        yield Finding(witness, Stance.DOUBTS if is_new else Stance.QUESTIONS, tests.now)
+        yield PoseFinding(witness, Stance.DOUBTS if is_new else Stance.QUESTIONS, tests.now)

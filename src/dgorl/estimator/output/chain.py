@@ -37,7 +37,7 @@ from dgorl.measurements import WORLD
 from dgorl.se2 import Array
 
 
-class Step(NamedTuple):
+class UncertainPose(NamedTuple):
     """A published pose T_a_b (3,) with the covariance (3, 3) of its right perturbation."""
 
     pose: Array
@@ -48,10 +48,10 @@ class Step(NamedTuple):
         """The uncertainty of this step in meters, which serves as its length in the path search."""
         return sqrt(self.tangent[0, 0] + self.tangent[1, 1]) + OUTPUT.chain_lever_arm_m * sqrt(self.tangent[2, 2])
 
-    def inverted(self) -> Step:
+    def inverted(self) -> UncertainPose:
         """Return the inverse step T_b_a with its covariance."""
         turned = se2.adjoint(self.pose)
-        return Step(se2.inverse(self.pose), turned @ self.tangent @ turned.T)
+        return UncertainPose(se2.inverse(self.pose), turned @ self.tangent @ turned.T)
 
 
 def chain(
@@ -106,7 +106,7 @@ def chain(
     return PeerEstimate(pose, covariance, status, 1.0, age, reason.text, "", (), tangent, reason_code=reason.code)
 
 
-def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> Iterator[tuple[str, str, Step]]:
+def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> Iterator[tuple[str, str, UncertainPose]]:
     """Yield every published relative pose that a path to ``peer`` may use, with the names of its two robots.
 
     A pose whose heading is unknown can only end a path.
@@ -115,7 +115,7 @@ def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> It
         for name, seen in known.items():
             if seen.pose is None or seen.tangent_covariance is None:
                 continue
-            step = Step(seen.pose, seen.tangent_covariance)
+            step = UncertainPose(seen.pose, seen.tangent_covariance)
             if seen.status is Status.TRACKED:
                 yield observer, name, step
                 yield name, observer, step.inverted()
@@ -123,16 +123,16 @@ def _steps(estimates: Mapping[str, Mapping[str, PeerEstimate]], peer: str) -> It
                 yield observer, name, step
 
 
-def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str, peer: str) -> list[Step]:
+def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str, peer: str) -> list[UncertainPose]:
     """Return the relative poses that lead from ``ego`` to ``peer`` with the least total uncertainty.
 
     The search uses Dijkstra's algorithm. The list is empty if there is no path.
     """
-    outgoing: dict[str, list[tuple[str, Step]]] = {}
+    outgoing: dict[str, list[tuple[str, UncertainPose]]] = {}
     for a, b, step in _steps(estimates, peer):
         outgoing.setdefault(a, []).append((b, step))
     order = count()  # It decides between equal lengths, because steps cannot be compared.
-    queue = [(0.0, ego, next(order), list[Step]())]
+    queue = [(0.0, ego, next(order), list[UncertainPose]())]
     while queue:
         length, name, _, path = heappop(queue)
         if name == peer:
@@ -142,7 +142,7 @@ def _shortest_path(estimates: Mapping[str, Mapping[str, PeerEstimate]], ego: str
     return []
 
 
-def compose_steps(steps: list[Step]) -> tuple[Array, Array, Array]:
+def compose_steps(steps: list[UncertainPose]) -> tuple[Array, Array, Array]:
     """Compose consecutive relative poses, and return the pose (3,) with two conservative covariances (3, 3).
 
     The first covariance describes (x, y, theta) and includes the second-order term. The second describes the right

@@ -37,7 +37,7 @@ _CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-6
 
 
-class Step(NamedTuple):
+class ReckonedMotion(NamedTuple):
     """The motion (3,) of a robot from its pose in an update to a later time, and its twist at that time.
 
     ``noise`` (3, 3) is the covariance that the motion adds, as a right perturbation. ``predicted_noise`` is the part of
@@ -121,7 +121,7 @@ class DeadReckoning:
         found = (self._find_anchor(Segment(*each), self._stamp, self._limits) for each in self._tails.items())
         return {anchor.key.robot: anchor for anchor in found if anchor is not None}
 
-    def step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
+    def step(self, robot: str, now: float, twist: Twist, elapsed: float) -> ReckonedMotion | None:
         """Return a robot's motion up to ``now`` seconds, or None if its odometry has restarted or jumped meanwhile.
 
         ``twist`` is the one that the update published, ``elapsed`` seconds ago.
@@ -141,11 +141,11 @@ class DeadReckoning:
         noise = step.noise + free * np.outer(doubted, doubted) + elapsed * shaking**2
         return step._replace(motion=motion, twist=in_stall(step.twist, has_gyro=has_gyro), noise=noise)
 
-    def _reported_step(self, robot: str, now: float, twist: Twist, elapsed: float) -> Step | None:
+    def _reported_step(self, robot: str, now: float, twist: Twist, elapsed: float) -> ReckonedMotion | None:
         anchor = self._anchors.get(robot)
         if anchor is None:
             motion, noise = _core.unknown_motion(twist, elapsed, self._limits)
-            return Step(motion, twist, noise, noise)
+            return ReckonedMotion(motion, twist, noise, noise)
         trajectory = self._integrate(anchor, now)
         segments = [] if trajectory is None else trajectory.segments
         started = [segment for segment in segments if segment.begin <= _ROUNDING_S]
@@ -163,20 +163,20 @@ class DeadReckoning:
         """Return the seconds from the end of the odometry that the update had of a robot until ``now``."""
         return now - self._anchors[robot].stamp if robot in self._anchors else 0.0
 
-    def _step_without_odometry(self, anchor: Anchor, now: float, twist: Twist, elapsed: float) -> Step:
+    def _step_without_odometry(self, anchor: Anchor, now: float, twist: Twist, elapsed: float) -> ReckonedMotion:
         """Return the step that extends the update's own prediction by ``elapsed`` seconds, up to ``now``."""
         since = now - anchor.stamp - self._sensors.calibration.value("lag", anchor.key.robot)
         motion, noise = _core.unknown_motion(anchor.twist, max(since, 0.0), self._limits, anchor.sigmas)
         if anchor.forecast is None:
-            return Step(motion, twist, noise, noise)
+            return ReckonedMotion(motion, twist, noise, noise)
         before, known = _core.unknown_motion(anchor.twist, max(since - elapsed, 0.0), self._limits, anchor.sigmas)
         motion = se2.between(before, motion)
         if not anchor.is_missing:
-            return Step(motion, twist, noise, noise, known)
+            return ReckonedMotion(motion, twist, noise, noise, known)
         # The corrected covariance does not contain the update's prediction, so only the growth is added.
         growth = max(noise[0, 0] + noise[1, 1] - known[0, 0] - known[1, 1], 0.0) / 2
         added = np.diag([growth, growth, noise[2, 2] - known[2, 2]])
-        return Step(motion, twist, added, noise)
+        return ReckonedMotion(motion, twist, added, noise)
 
     def _find_anchor(self, segment: Segment, stamp: float, model: Array) -> Anchor | None:
         core = segment.core
@@ -231,7 +231,7 @@ class DeadReckoning:
             self._models[robot] = _motion_values(motion_settings(self._configuration, robot))
         return self._models[robot]
 
-    def _step_along(self, anchor: Anchor, core: _core.Segment, now: float) -> Step:
+    def _step_along(self, anchor: Anchor, core: _core.Segment, now: float) -> ReckonedMotion:
         """Return the step to ``now`` seconds along the odometry ``core``, whose time is zero at the anchor."""
         robot = anchor.key.robot
         motion = self._configuration.motion
@@ -252,8 +252,8 @@ class DeadReckoning:
             noise = move_covariance(noise, rest) + predicted
         age = max(elapsed - (core.end - motion.lag), 0.0)
         if anchor.forecast is None:
-            return Step(moved, twist, noise, predicted, None, age)
-        return Step(se2.between(anchor.forecast[0], moved), twist, noise, predicted, anchor.forecast[1], age)
+            return ReckonedMotion(moved, twist, noise, predicted, None, age)
+        return ReckonedMotion(se2.between(anchor.forecast[0], moved), twist, noise, predicted, anchor.forecast[1], age)
 
     def _drive(self, robot: str, core: _core.Segment, until: float) -> tuple[Array, Array]:
         """Return the calibrated motion (3,) from time zero to ``until`` seconds, and its covariance (3, 3)."""

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.estimate import Estimate, FreshData, PeerEstimate
-from dgorl.estimator.output.dead_reckoning import Step, Twist
+from dgorl.estimator.output.dead_reckoning import ReckonedMotion, Twist
 from dgorl.estimator.output.range_bounds import RangeRows, horizontal, link_offset
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration, Sensors
@@ -106,7 +106,7 @@ class FreshDataReader:
         return found
 
     def renew(
-        self, estimate: Estimate, arrived: Mapping[str, _Arrived], own: Step | None, now: float
+        self, estimate: Estimate, arrived: Mapping[str, _Arrived], own: ReckonedMotion | None, now: float
     ) -> dict[str, FreshData]:
         """Return the fresh data at ``now`` seconds. ``own`` is the ego's step since its ``estimate``."""
         elapsed = now - estimate.stamp

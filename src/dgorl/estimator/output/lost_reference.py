@@ -18,7 +18,7 @@ from dgorl import _core, se2
 from dgorl.configuration import Configuration, StatusLimits
 from dgorl.estimate import Estimate, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.optimization.graph.propagation import move_covariance
-from dgorl.estimator.output.chain import Step, compose_steps
+from dgorl.estimator.output.chain import UncertainPose, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_frame import (
     TeamFrame,
@@ -54,7 +54,7 @@ class _Path(NamedTuple):
     perturbation, to which each step adds its own, scaled by ``factors`` (3, 3).
     """
 
-    start: Step
+    start: UncertainPose
     calibrations: Array
     factors: Array
     keyframe: int
@@ -74,12 +74,12 @@ class _Path(NamedTuple):
         noise = np.cumsum([self.noise, *move_covariance(steps, se2.inverse(chains[0][1:]))], axis=0)[-1]
         return self._replace(keyframe=keyframe, poses=np.array([chain[-1] for chain in chains]), noise=noise)
 
-    def step_to(self, core: _core.Segment, now: float, motion: Array) -> Step:
+    def step_to(self, core: _core.Segment, now: float, motion: Array) -> UncertainPose:
         """Return the motion from the failover to ``now`` seconds, without the noise of missing odometry."""
         path = self.advance(core, core.newest(now))
         pose = _core.propagate([core], now, motion, path.poses[:1], _CERTAIN, self.calibrations[:1])[0][0]
         errors = se2.log(se2.compose(path.poses[1:], se2.inverse(path.poses[0])))
-        return Step(pose, move_covariance(path.noise + errors.T @ errors, pose))
+        return UncertainPose(pose, move_covariance(path.noise + errors.T @ errors, pose))
 
 
 class _Failover(NamedTuple):
@@ -138,7 +138,7 @@ class Failovers:
             if segment is None or segment.key != key or is_missing(segment, now) or name not in {ego, *located}:
                 continue
             if name == ego:
-                last = Step(_ORIGIN[0], segment.core.prediction_covariance(now, view.motion))
+                last = UncertainPose(_ORIGIN[0], segment.core.prediction_covariance(now, view.motion))
             else:
                 last = step_from(estimate[name], cancelling_noise(view, team, segment, now))
             jumps = failover.frame_jumps + count_relocalizations(failover.jumps, ego, failover.reference)
@@ -199,7 +199,7 @@ class Failovers:
             if peer.status is Status.TRACKED and segment is not None and not segment.key.beacon:
                 assert peer.pose is not None
                 assert peer.tangent_covariance is not None
-                start = Step(peer.pose, peer.tangent_covariance + move_covariance(carrier.tangent, peer.pose))
+                start = UncertainPose(peer.pose, peer.tangent_covariance + move_covariance(carrier.tangent, peer.pose))
                 calibrations = _sample_calibrations(sensors, robot, view.configuration)
                 ahead = _core.propagate([segment.core], stamp, view.motion, _ORIGIN, _CERTAIN, calibrations[:1])[0]
                 poses = se2.inverse(ahead).repeat(len(calibrations), 0)
@@ -218,7 +218,7 @@ def _sample_calibrations(sensors: Sensors, robot: str, configuration: Configurat
 
 
 def _propagated_pose(
-    failover: _Failover, robot: str, jumps: int, steps: list[Step], limits: StatusLimits, is_shared: bool
+    failover: _Failover, robot: str, jumps: int, steps: list[UncertainPose], limits: StatusLimits, is_shared: bool
 ) -> TeamPose | TeamFrameStatus:
     """Compose the steps from the reference to the ego through the odometry of ``robot``.
 

@@ -24,7 +24,7 @@ from dgorl.estimate import (
 )
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, move_covariance, with_second_order
 from dgorl.estimator.output.beacons import without_heading
-from dgorl.estimator.output.dead_reckoning import DeadReckoning, Step, Twist
+from dgorl.estimator.output.dead_reckoning import DeadReckoning, ReckonedMotion, Twist
 from dgorl.estimator.output.fresh_data import FreshDataReader
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
@@ -34,7 +34,7 @@ from dgorl.runtime.deferred import changed, defer
 from dgorl.se2 import Array
 
 _RANK = {Status.TRACKED: 0, Status.POSITION: 1, Status.UNOBSERVABLE: 2}
-_AT_REST = Step(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zeros((3, 3)))
+_AT_REST = ReckonedMotion(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zeros((3, 3)))
 
 
 def relative_velocity(pose: Array, own: Twist, peer: Twist) -> Array:
@@ -80,7 +80,7 @@ class Predictor(NamedTuple):
                 peers[name] = changed(peer, age=age, range_bounds=self._bound_without_pose(name, now, own))
                 continue
             twist = twist_of(peer.pose, peer.velocity, estimate.twist)
-            step: Step | None = _AT_REST
+            step: ReckonedMotion | None = _AT_REST
             if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
                 step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
                 tags.add(name)
@@ -120,7 +120,7 @@ class Predictor(NamedTuple):
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )
 
-    def _bound_without_pose(self, name: str, now: float, own: Step | None) -> tuple[float, float] | None:
+    def _bound_without_pose(self, name: str, now: float, own: ReckonedMotion | None) -> tuple[float, float] | None:
         """Return the range bounds at ``now`` seconds of a peer without a pose. It may have moved at its top speed."""
         estimate = self.estimate
         configuration = self.configuration
@@ -132,7 +132,9 @@ class Predictor(NamedTuple):
             travel += elapsed * top_speed(configuration, name)
         return _widen(bounds, travel)
 
-    def _lower_status(self, name: str, peer: PeerEstimate, seen: Relative, own: Step, elapsed: float) -> PeerEstimate:
+    def _lower_status(
+        self, name: str, peer: PeerEstimate, seen: Relative, own: ReckonedMotion, elapsed: float
+    ) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
         if peer.status not in (Status.TRACKED, Status.POSITION):
             return peer
@@ -161,17 +163,17 @@ class _Moving(NamedTuple):
     """
 
     poses: list[tuple[Array, Array]]
-    step: Step
+    step: ReckonedMotion
     age: float
 
 
-def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> Step:
+def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> ReckonedMotion:
     """Return the step of a tag that keeps its velocity. Half of its top ``speed`` is the σ of that velocity."""
     noise = np.diag([1.0, 1.0, 0.0]) * (speed * elapsed / 2) ** 2
-    return Step(np.array([twist[0], twist[1], 0.0]) * elapsed, (twist[0], twist[1], 0.0), noise, noise)
+    return ReckonedMotion(np.array([twist[0], twist[1], 0.0]) * elapsed, (twist[0], twist[1], 0.0), noise, noise)
 
 
-def _length_of(step: Step) -> float:
+def _length_of(step: ReckonedMotion) -> float:
     return hypot(*step.motion[:2].tolist())
 
 
@@ -185,7 +187,9 @@ def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float
     return changed(lost, jumps=peer.jumps, measurement_age=peer.measurement_age)
 
 
-def _moved_team_pose(known: TeamPose | None, own: Step | None, configuration: Configuration) -> TeamPose | None:
+def _moved_team_pose(
+    known: TeamPose | None, own: ReckonedMotion | None, configuration: Configuration
+) -> TeamPose | None:
     """Return the ego's pose in the team frame after its own step, or None if that step is too uncertain."""
     if known is None or own is None or not is_tracked(own.motion, own.noise, configuration.status):
         return None
@@ -206,7 +210,7 @@ def twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
     return c * vx + s * vy, c * vy - s * vx, dtheta + own[2]
 
 
-def _propagate(peers: Sequence[_Moving], own: Step) -> Iterator[Relative]:
+def _propagate(peers: Sequence[_Moving], own: ReckonedMotion) -> Iterator[Relative]:
     """Move the relative poses of all peers and their hypotheses by their steps and the ego's, in the given order."""
     poses, tangents = map(np.array, zip(*(row for peer in peers for row in peer.poses), strict=True))
     steps = [peer.step for peer in peers for _ in peer.poses]
@@ -219,7 +223,9 @@ def _propagate(peers: Sequence[_Moving], own: Step) -> Iterator[Relative]:
     return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown)
 
 
-def _without_replaced_noise(poses: Array, tangents: Array, own: Step, steps: Sequence[Step]) -> Array:
+def _without_replaced_noise(
+    poses: Array, tangents: Array, own: ReckonedMotion, steps: Sequence[ReckonedMotion]
+) -> Array:
     """Remove from tangent covariances (K, 3, 3) the noise of the update's predictions that odometry has replaced."""
     rest = tangents - [_AT_REST.noise if step.replaced_noise is None else step.replaced_noise for step in steps]
     if own.replaced_noise is not None:
@@ -229,7 +235,7 @@ def _without_replaced_noise(poses: Array, tangents: Array, own: Step, steps: Seq
 
 
 def _moved_peer(
-    peer: PeerEstimate, seen: Relative, hypotheses: Sequence[Relative], own: Step, moving: _Moving
+    peer: PeerEstimate, seen: Relative, hypotheses: Sequence[Relative], own: ReckonedMotion, moving: _Moving
 ) -> PeerEstimate:
     """Return a peer with its predicted pose ``seen`` and those of its hypotheses."""
     pose, covariance, tangent = seen

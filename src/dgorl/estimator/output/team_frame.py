@@ -25,7 +25,7 @@ from dgorl._core import rotate_covariance
 from dgorl.configuration import Configuration, StatusLimits, has_surveyed_beacons
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.optimization.graph.propagation import move_covariance
-from dgorl.estimator.output.chain import Step, compose_steps
+from dgorl.estimator.output.chain import UncertainPose, compose_steps
 from dgorl.estimator.output.status import is_tracked
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
@@ -37,7 +37,7 @@ from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD, Covariance, FramePose
 from dgorl.se2 import Array
 
-_Finish = Callable[[Array, list[Step]], TeamPose | TeamFrameStatus]
+_Finish = Callable[[Array, list[UncertainPose]], TeamPose | TeamFrameStatus]
 _ORIGIN = np.zeros(3)
 _CERTAIN = np.zeros((3, 3))
 _ROUNDING_S = 1e-3
@@ -141,7 +141,9 @@ class TeamFrame:
         if not is_world and reference == ego:
             if (carrier := self.carrier(view, team, own, now)) is None:
                 return TeamFrameStatus.NO_REFERENCE
-            return partial(finish, carrier.pose, [Step(_ORIGIN, own.core.prediction_covariance(now, view.motion))])
+            return partial(
+                finish, carrier.pose, [UncertainPose(_ORIGIN, own.core.prediction_covariance(now, view.motion))]
+            )
         if withheld := WITHHOLDINGS.get(testimony.status):
             return withheld.team_frame_status
         has_any_origin = self.fixed_since <= now or view.configuration.site_map is not None
@@ -300,21 +302,21 @@ def cancelling_noise(view: MeasurementView, team: TeamNow, segment: Segment, now
     return share * segment.core.prediction_covariance(now - lag, view.motion)
 
 
-def step_from(seen: PeerEstimate, cancelling: Array) -> Step:
+def step_from(seen: PeerEstimate, cancelling: Array) -> UncertainPose:
     """Return the step from a located peer to the ego, without the part ``cancelling`` (3, 3) of its covariance."""
     assert seen.pose is not None
     assert seen.tangent_covariance is not None
     tangent = seen.tangent_covariance - cancelling
     if not np.linalg.eigvalsh(tangent)[0] > 0.0:  # A capped covariance does not contain all of that noise.
         tangent = seen.tangent_covariance
-    return Step(seen.pose, tangent).inverted()
+    return UncertainPose(seen.pose, tangent).inverted()
 
 
 def _through(finish: _Finish, carrier: _Carrier, seen: PeerEstimate) -> TeamPose | TeamFrameStatus:
     """Return the ego's pose in the team frame from its estimate ``seen`` of a robot, or the world, that has one."""
     if seen.status not in (Status.TRACKED, Status.POSITION):
         return _LOSSES.get(seen.reason_code, TeamFrameStatus.NOT_LOCATED)
-    uncertain_start = [Step(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
+    uncertain_start = [UncertainPose(_ORIGIN, carrier.tangent)] if np.abs(carrier.tangent).max() > 1e-12 else []
     return finish(carrier.pose, [*uncertain_start, step_from(seen, carrier.predicted)])
 
 
@@ -337,7 +339,12 @@ def located_by_odometry(estimate: Estimate) -> set[str]:
 
 
 def compose_team_pose(
-    frame: str, jumps: int, limits: StatusLimits | None, start: Array, steps: list[Step], robot: str | None = None
+    frame: str,
+    jumps: int,
+    limits: StatusLimits | None,
+    start: Array,
+    steps: list[UncertainPose],
+    robot: str | None = None,
 ) -> TeamPose | TeamFrameStatus:
     """Compose uncertain steps from an exact pose (3,) in the team frame, unless the result exceeds ``limits``.
 

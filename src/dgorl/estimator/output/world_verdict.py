@@ -22,7 +22,7 @@ from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.integrity.record import PoseRecord, Stance
 from dgorl.estimator.integrity.verdicts import judge, list_objections
 from dgorl.estimator.integrity.witnesses import TrackerTests, hear_tracker
-from dgorl.estimator.output.chain import Step
+from dgorl.estimator.output.chain import UncertainPose
 from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, explain_world_status
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
@@ -110,7 +110,7 @@ def _find_best_pose(team_pose: TeamPose | None, world: PeerEstimate | None, jump
         return team_pose
     if world is None or world.pose is None or world.tangent_covariance is None:
         return None
-    pose, tangent = Step(world.pose, world.tangent_covariance).inverted()
+    pose, tangent = UncertainPose(world.pose, world.tangent_covariance).inverted()
     return TeamPose(WORLD, pose, rotate_covariance(pose[2], tangent), tangent, jumps)
 
 

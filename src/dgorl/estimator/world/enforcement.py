@@ -9,7 +9,7 @@ from typing import NamedTuple
 from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
-from dgorl.estimator.integrity.record import Finding, PoseRecord
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord
 from dgorl.estimator.integrity.verdicts import TABLE, Row, Scope
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -48,14 +48,16 @@ def enforce(poses: WorldPoses, records: Mapping[SegmentKey, PoseRecord], step: S
     return poses
 
 
-def _distrust(world: WorldFrame, findings: Mapping[SegmentKey, Finding], numbers: Mapping[str, float]) -> WorldFrame:
+def _distrust(
+    world: WorldFrame, findings: Mapping[SegmentKey, PoseFinding], numbers: Mapping[str, float]
+) -> WorldFrame:
     for key, each in findings.items():
         world = world.distrusting([key.robot], each.stamp, lasted_s=each.lasted_s, **numbers)
     return world
 
 
 def _give_up(
-    poses: WorldPoses, row: Row, findings: Mapping[SegmentKey, Finding], now: float, numbers: Mapping[str, float]
+    poses: WorldPoses, row: Row, findings: Mapping[SegmentKey, PoseFinding], now: float, numbers: Mapping[str, float]
 ) -> WorldPoses:
     keys = set(findings)
     if row.scope is Scope.TRACKED:
@@ -82,7 +84,7 @@ def _give_up_component(poses: WorldPoses, keys: Set[SegmentKey]) -> WorldPoses:
     return poses._replace(coasting=without_members(poses.coasting, moved))
 
 
-def _give_up_frame(poses: WorldPoses, findings: Iterable[Finding], now: float) -> WorldPoses:
+def _give_up_frame(poses: WorldPoses, findings: Iterable[PoseFinding], now: float) -> WorldPoses:
     """The sources that have supported the old frame are distrusted, and the others give the next one."""
     track = find_track_of(poses.tracks, WORLD_KEY)
     if track is None:

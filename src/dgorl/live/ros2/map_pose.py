@@ -11,7 +11,7 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
 from dgorl.estimator.optimization.graph.propagation import move_covariance
-from dgorl.estimator.output.chain import Step
+from dgorl.estimator.output.chain import UncertainPose
 from dgorl.live.ros2.messages import UNKNOWN_VARIANCE, noise_rates
 from dgorl.live.ros2.odometry_frames import Travel
 from dgorl.live.ros2.team_transform import OdomOrigin, find_origin
@@ -23,12 +23,12 @@ STATIONARY = 1e-9
 _UNKNOWN = np.diag([UNKNOWN_VARIANCE, UNKNOWN_VARIANCE, pi**2 / 3])
 
 
-def find_world_pose(verdict: Verdict | None) -> Step | None:
+def find_world_pose(verdict: Verdict | None) -> UncertainPose | None:
     """Return the robot's pose in the world frame, whatever its status, if it has one."""
     if verdict is None or verdict.pose is None:
         return None
     own = verdict.pose.to_team_pose()
-    return Step(own.pose, own.tangent_covariance)
+    return UncertainPose(own.pose, own.tangent_covariance)
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ import numpy as np
 from msgspec.structs import replace
 
 from dgorl.estimate import Status, TeamFrameStatus
-from dgorl.estimator.output.chain import Step
+from dgorl.estimator.output.chain import UncertainPose
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
@@ -160,7 +160,7 @@ class Outputs:
         self._node.publish(self.prefix + "team_odometry", odometry)
         self._node.publish(self.prefix + "autopilot_odometry", messages.for_autopilot(odometry, self._inputs.own_z))
 
-    def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: Step | None) -> None:
+    def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: UncertainPose | None) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
         robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
         peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, estimates_of(robots))

@@ -6,7 +6,7 @@ import pytest
 
 from dgorl import Configuration, Fix, Odometry, Witness, WorldStatus
 from dgorl.estimator.integrity.independence import Validation, find_sources, validate
-from dgorl.estimator.integrity.record import Finding, OperatorPose, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.integrity.record import OperatorPose, PoseFinding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.integrity.verdicts import judge, list_objections, select_disputed
 from dgorl.estimator.integrity.witnesses import TrackerTests, hear_tracker
 from dgorl.estimator.store.segments import SegmentKey
@@ -21,7 +21,7 @@ NOW = 100.0
 
 
 def record_of(*findings, stamp=0.0, is_unverified=False):
-    return PoseRecord(tuple(Finding(witness, stance, stamp) for witness, stance in findings), is_unverified)
+    return PoseRecord(tuple(PoseFinding(witness, stance, stamp) for witness, stance in findings), is_unverified)
 
 
 def segment_at_speed(speed):
@@ -55,7 +55,7 @@ def test_even_a_disputed_pose_expires():
 
 
 def test_a_jump_ends_the_findings_about_the_earlier_pose():
-    old, new = Finding(WALLS, SUPPORTS, 10.0), Finding(OPERATOR, SUPPORTS, 12.0)
+    old, new = PoseFinding(WALLS, SUPPORTS, 10.0), PoseFinding(OPERATOR, SUPPORTS, 12.0)
     records = PoseRecords(10.0, {R1: PoseRecord((old, new))})
     assert records.expire(segment_at_speed(0.0), 15.0, has_jumped=True).findings == (new,)
     assert records.expire(segment_at_speed(0.0), 15.0, has_jumped=False).findings == (old, new)
@@ -175,7 +175,7 @@ def test_links_that_do_not_fit_stop_only_a_new_pose_on_which_nobody_insists():
     assert hear(misfit).stance_of(PEERS) is QUESTIONS
     assert hear(misfit, unverified=[R1]).stance_of(PEERS) is DOUBTS
     pose = OperatorPose(Fix("r1", 99.0, 0.0, 0.0, 0.0, by_operator=True), is_repeated=True)
-    insisted = PoseRecord((Finding(OPERATOR, SUPPORTS, 99.0, pose=pose),))
+    insisted = PoseRecord((PoseFinding(OPERATOR, SUPPORTS, 99.0, pose=pose),))
     by_operator = misfit._replace(pose_origins={R1: PoseOrigin(by_operator=True, has_moved=False, was_off=False)})
     assert judge(hear(by_operator, insisted, unverified=[R1])) is WorldStatus.USABLE
     assert judge(hear(by_operator, unverified=[R1])) is WorldStatus.UNCONFIRMED
@@ -183,7 +183,7 @@ def test_links_that_do_not_fit_stop_only_a_new_pose_on_which_nobody_insists():
 
 def test_the_ranges_are_the_anchors_on_a_surveyed_site():
     links = {R1: LinkSupport(NOW, anchor_at=NOW, peer_at=20.0, is_agreed=True)}
-    assert hear(FixTests(links=links)).findings == (Finding(ANCHORS, SUPPORTS, NOW),)
+    assert hear(FixTests(links=links)).findings == (PoseFinding(ANCHORS, SUPPORTS, NOW),)
     assert list_objections(hear(FixTests(is_surveyed=True, links=links), inconsistent=[R1])) == (ANCHORS,)
 
 

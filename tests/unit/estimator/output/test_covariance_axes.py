@@ -5,7 +5,7 @@ import pytest
 
 from dgorl import Configuration, Odometry, PeerEstimate, Status, WorldStatus, se2
 from dgorl.estimator.output import world_verdict
-from dgorl.estimator.output.chain import Step, compose_steps
+from dgorl.estimator.output.chain import UncertainPose, compose_steps
 from dgorl.estimator.output.team_frame import compose_team_pose, find_site_pose
 from dgorl.estimator.output.world_candidates import Candidates, prepare_candidates
 from dgorl.estimator.sensors.models import Calibration
@@ -22,7 +22,7 @@ IN_WORLD = ellipse(HEADING, 0.2, 0.05, 0.001)
 
 def seen_world():
     """Return the peer ``world`` of a robot at ``POSE``."""
-    pose, tangent = Step(POSE, FORWARD).inverted()
+    pose, tangent = UncertainPose(POSE, FORWARD).inverted()
     return PeerEstimate(pose, tangent, Status.TRACKED, 1.0, 0.0, tangent_covariance=tangent)
 
 
@@ -41,7 +41,7 @@ def test_a_verdict_has_that_covariance_while_the_team_pose_is_withheld():
 
 
 def test_the_covariance_of_a_composed_pose_has_the_axes_of_the_team_frame():
-    found = compose_team_pose("r1/odom", 0, None, POSE, [Step(np.array([20.0, 0.0, 0.0]), FORWARD)])
+    found = compose_team_pose("r1/odom", 0, None, POSE, [UncertainPose(np.array([20.0, 0.0, 0.0]), FORWARD)])
     assert found.covariance == pytest.approx(IN_WORLD, abs=1e-5)
 
 
@@ -49,8 +49,8 @@ def test_the_covariance_of_a_composed_pose_has_the_axes_of_the_team_frame():
 def test_the_second_order_term_of_a_chain_lies_along_the_line_of_sight(peer_heading):
     """An uncertain heading of the robot in the middle moves the peer on an arc, which bends toward that robot."""
     distance, sigma = 10.0, 0.2
-    turn = Step(np.array([0.0, 0.0, HEADING]), np.diag([0.0, 0.0, sigma**2]))
-    exact = Step(np.array([distance, 0.0, peer_heading]), np.zeros((3, 3)))
+    turn = UncertainPose(np.array([0.0, 0.0, HEADING]), np.diag([0.0, 0.0, sigma**2]))
+    exact = UncertainPose(np.array([distance, 0.0, peer_heading]), np.zeros((3, 3)))
     _, covariance, _ = compose_steps([turn, exact])
     variances, axes = np.linalg.eigh(covariance[:2, :2])
     assert abs(axes[:, 0] @ (np.cos(HEADING), np.sin(HEADING))) == pytest.approx(1.0)

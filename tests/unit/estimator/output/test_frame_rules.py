@@ -12,7 +12,7 @@ from dgorl import Configuration, Odometry, PeerEstimate, ReasonCode, Status
 from dgorl.configuration import merge
 from dgorl.estimate import Estimate, TeamFrameStatus
 from dgorl.estimator.optimization.graph.propagation import move_covariance
-from dgorl.estimator.output.chain import Step
+from dgorl.estimator.output.chain import UncertainPose
 from dgorl.estimator.output.team_frame import TeamFrame, cancelling_noise, compose_team_pose, current_segment, step_from
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.world_verdict import hear_witnesses
@@ -253,6 +253,6 @@ def test_noise_cancels_only_if_the_covariance_contains_it(cancelling, left):
 
 
 def test_the_covariance_is_in_the_axes_of_the_frame():
-    steps = [Step(np.zeros(3), np.diag([9.0, 4.0, 0.0]))]
+    steps = [UncertainPose(np.zeros(3), np.diag([9.0, 4.0, 0.0]))]
     found = compose_team_pose("a/odom", 0, None, np.array([0.0, 0.0, pi / 2]), steps)
     assert np.diag(found.covariance) == pytest.approx([4.0, 9.0, 0.0])

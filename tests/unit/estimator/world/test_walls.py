@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from dgorl import Witness
-from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, Stance
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.world.walls.fit import find_touching, is_distinctive, resample
 from dgorl.estimator.world.walls.path import CheckedPath, check_path
@@ -38,7 +38,7 @@ def test_only_a_long_path_between_walls_is_distinctive():
 
 def test_the_trail_of_a_robot_with_fixes_grows_by_its_travel_since_the_last_checkpoint():
     key = SegmentKey("r1", 0, 0.0)
-    record = PoseRecord((Finding(Witness.FIXES, Stance.SUPPORTS, 0.0),))
+    record = PoseRecord((PoseFinding(Witness.FIXES, Stance.SUPPORTS, 0.0),))
     path = CheckedPath()
     for now in (5.0, 10.0, 15.0):
         step = step_with(driving("r1", 0.0, now, 0.5), now, site_map=AISLE)

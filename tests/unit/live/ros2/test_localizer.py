@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status, TeamFrameStatus, Witness, WorldStatus
-from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, Stance
 from dgorl.estimator.output import world_verdict
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
@@ -60,7 +60,7 @@ def with_verdict(line: Report) -> Report:
     is_stopped = line.team_frame_status in (TeamFrameStatus.INCONSISTENT, TeamFrameStatus.FIX_DISPUTED)
     status = WorldStatus(line.team_frame_status) if is_stopped else WorldStatus.USABLE
     has_wrong_fixes = any(fault.sensor == FIX and fault.robot == line.robot for fault in line.faults)
-    findings = (Finding(Witness.FIXES, Stance.DOUBTS, line.stamp),) if has_wrong_fixes else ()
+    findings = (PoseFinding(Witness.FIXES, Stance.DOUBTS, line.stamp),) if has_wrong_fixes else ()
     testimony = world_verdict.Testimony(status, line.robot, PoseRecord(findings))
     team_pose = None if line.team_pose is None else line.team_pose.to_team_pose()
     world = estimates_of(line.peers).get("world")

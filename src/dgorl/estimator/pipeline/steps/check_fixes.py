@@ -9,7 +9,7 @@ from dgorl.estimate import Witness
 from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
 from dgorl.estimator.integrity.life_cycle.tuning import LIFE_CYCLE
-from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance, record_for
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, Stance, record_for
 from dgorl.estimator.integrity.witnesses import hear_fixes, hear_track, select_disputing
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
@@ -36,10 +36,10 @@ def check_fixes(checkpoint: Checkpoint, tests: FixTests, step: Step) -> Checkpoi
     records = {key: PoseRecord(tuple(hear_fixes(world.records, key, tests, world.distrusted))) for key in keys}
     removed = checkpoint.displaced | checkpoint.robots.valid_from.keys()
     misled = (each.key for each in tests.accepted if each.key in removed)
-    records |= record_for(misled, Finding(Witness.FIXES, Stance.OUTVOTED, step.now))
+    records |= record_for(misled, PoseFinding(Witness.FIXES, Stance.OUTVOTED, step.now))
     judged = apply_records(replace(checkpoint, world=world), records, step, **votes)
     if count := _count_misleading_docks(judged, tests):
-        against_docks = Finding(Witness.PEERS, Stance.REFUTES_FRAME, step.now)
+        against_docks = PoseFinding(Witness.PEERS, Stance.REFUTES_FRAME, step.now)
         return apply_records(judged, record_for(select_in_world(judged.tracks), against_docks), step, misled=count)
     return judged
 
@@ -83,5 +83,5 @@ def check_blamed_source(checkpoint: Checkpoint, onsets: Mapping[SegmentKey, floa
     confirmed = checkpoint.robots.in_state(State.CONFIRMED).keys() - onsets.keys()
     if on_map & confirmed or is_stationary(step.segments[source], onset - _ONSET_S, onset + _ONSET_S / 2):
         return checkpoint
-    overruled = record_for(track.component.segments, Finding(Witness.FIXES, Stance.OVERRULES, onset))
+    overruled = record_for(track.component.segments, PoseFinding(Witness.FIXES, Stance.OVERRULES, onset))
     return apply_records(checkpoint, overruled, step, lasted_s=step.now - onset)

@@ -9,7 +9,7 @@ from math import inf
 from dgorl.estimate import Witness
 from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
-from dgorl.estimator.integrity.record import Finding, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.judge_poses import apply_records
@@ -36,7 +36,7 @@ def check_walls(checkpoint: Checkpoint, jumped: Set[SegmentKey], step: Step) -> 
                 record = records[key].without(Witness.WALLS, Stance.REFUTES_FRAME)
                 paths[key], found[key] = check_path(step, key, paths[key], record, poses[k], own)
         records = records.updated(found)
-        against_frame = Finding(Witness.WALLS, Stance.REFUTES_FRAME, step.now)
+        against_frame = PoseFinding(Witness.WALLS, Stance.REFUTES_FRAME, step.now)
         keys = _find_refuted_frames(checkpoint, track, records, found.keys())
         records = records.updated({key: records[key].adding(against_frame) for key in keys})
     checked = replace(checkpoint, world=replace(checkpoint.world, paths=paths, records=records))

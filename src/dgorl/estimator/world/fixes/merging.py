@@ -13,7 +13,7 @@ from dgorl.errors import Undetermined
 from dgorl.estimate import Witness
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.formation.contacts import recent_contacts
-from dgorl.estimator.integrity.record import Finding, Stance, record_for
+from dgorl.estimator.integrity.record import PoseFinding, Stance, record_for
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, Prior, Step, single_component
 from dgorl.estimator.optimization.graph.marginalization import relative_covariance
 from dgorl.estimator.optimization.graph.merging import unite
@@ -67,7 +67,7 @@ def merge_by_fixes(
                 if followed is not None and merged.paths.keys().isdisjoint(followed.component.segments):
                     sigma_m = min(_measure_sigmas(with_covariance(step, followed)).values())
                     outdated = record_for(
-                        followed.component.segments, Finding(Witness.FIXES, Stance.OUTDATES, step.now)
+                        followed.component.segments, PoseFinding(Witness.FIXES, Stance.OUTDATES, step.now)
                     )
                     tracks = [*tracks, *enforce(WorldPoses([followed]), outdated, step, sigma_m=sigma_m).tracks]
     return tracks

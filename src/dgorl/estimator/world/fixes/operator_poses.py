@@ -13,7 +13,7 @@ from dgorl._core import rotate_covariance
 from dgorl.estimate import Witness, WorldStatus
 from dgorl.estimator.events import EventKind, report
 from dgorl.estimator.integrity.independence import Validation, validate
-from dgorl.estimator.integrity.record import Finding, OperatorPose, PoseRecord, PoseRecords, Stance
+from dgorl.estimator.integrity.record import OperatorPose, PoseFinding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.integrity.verdicts import judge
 from dgorl.estimator.integrity.witnesses import hear_track
 from dgorl.estimator.optimization.graph.component import Step
@@ -83,7 +83,7 @@ def _leaves_pose(twist: tuple[float, float, float], seconds: float) -> bool:
 def note_pose(record: PoseRecord, fix: Fix) -> PoseRecord:
     """Return a record with a new pose from an operator, which contradicts the estimate until it is ruled on."""
     pose = OperatorPose(fix, _is_repetition(record.operator, fix))
-    return record.without(Witness.OPERATOR).adding(Finding(Witness.OPERATOR, Stance.REFUTES, fix.stamp, pose=pose))
+    return record.without(Witness.OPERATOR).adding(PoseFinding(Witness.OPERATOR, Stance.REFUTES, fix.stamp, pose=pose))
 
 
 def note_ruling(record: PoseRecord, ruling: Ruling) -> PoseRecord:
@@ -94,10 +94,10 @@ def note_ruling(record: PoseRecord, ruling: Ruling) -> PoseRecord:
     if ruling.initiation is Initiation.DISPUTED:
         assert record.operator is not None
         return rest.adding(record.operator._replace(pose=ruling.pose))
-    return rest.adding(Finding(Witness.OPERATOR, Stance.SUPPORTS, ruling.pose.fix.stamp, pose=ruling.pose))
+    return rest.adding(PoseFinding(Witness.OPERATOR, Stance.SUPPORTS, ruling.pose.fix.stamp, pose=ruling.pose))
 
 
-def _is_repetition(earlier: Finding | None, fix: Fix) -> bool:
+def _is_repetition(earlier: PoseFinding | None, fix: Fix) -> bool:
     """Return whether an operator insists, by setting about the same pose again."""
     if earlier is None or earlier.pose is None:
         return False

@@ -8,7 +8,7 @@ from math import hypot
 from dgorl import se2
 from dgorl.estimate import Witness
 from dgorl.estimator.formation.contacts import recent_contacts
-from dgorl.estimator.integrity.record import Finding, Stance, record_for
+from dgorl.estimator.integrity.record import PoseFinding, Stance, record_for
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
@@ -63,7 +63,7 @@ def relocate(
     own = find_track_of(followed, key)
     is_alone = own is None or spares_peers or _moves_alone(step, own, key, confirmed)
     witness = Witness.OPERATOR if fix.by_operator else Witness.FIXES
-    finding = Finding(witness, Stance.REPLACES if is_alone else Stance.REPLACES_FRAME, fix.stamp)
+    finding = PoseFinding(witness, Stance.REPLACES if is_alone else Stance.REPLACES_FRAME, fix.stamp)
     rest = enforce(before._replace(tracks=followed), record_for([key], finding), step)
     moving = find_track_of(rest.tracks, key)
     staying = find_track_of(rest.tracks, WORLD_KEY)

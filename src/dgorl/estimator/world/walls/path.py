@@ -10,7 +10,7 @@ import numpy as np
 
 from dgorl.configuration import site_map_of
 from dgorl.estimate import Witness
-from dgorl.estimator.integrity.record import Finding, PoseRecord, Stance
+from dgorl.estimator.integrity.record import PoseFinding, PoseRecord, Stance
 from dgorl.estimator.integrity.tuning import INTEGRITY
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import SegmentKey
@@ -68,7 +68,7 @@ def check_path(
     touching = find_touching(site_map, points, sigma_m, sigma_rad)
     record = add_crossings(record, touching[::-1].tolist(), now)
     if is_inside and not len(touching) and is_distinctive(site_map, points):
-        record = record.without(Witness.WALLS, Stance.SUPPORTS).adding(Finding(Witness.WALLS, Stance.SUPPORTS, now))
+        record = record.without(Witness.WALLS, Stance.SUPPORTS).adding(PoseFinding(Witness.WALLS, Stance.SUPPORTS, now))
     if not record.is_supported_by(Witness.FIXES):
         return path, record
     new = points[: round(distance_m / WALLS.spacing_m) + 1] if len(path.trail) else points
@@ -81,7 +81,7 @@ def add_crossings(record: PoseRecord, places: Iterable[complex], now: float) -> 
     """Return a record with a wall crossing for each place x + iy that is not near an earlier one."""
     for each in places:
         if all(abs(each - known) > WALLS.crossing_size_m for known in list_places(record)):
-            record = record.adding(Finding(Witness.WALLS, Stance.QUESTIONS, now, place=each))
+            record = record.adding(PoseFinding(Witness.WALLS, Stance.QUESTIONS, now, place=each))
     return record
 
 
