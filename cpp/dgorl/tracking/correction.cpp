@@ -188,8 +188,9 @@ class Correction {
 
   // Returns whether a range shows that a parked robot may have been carried. No hypothesis has that
   // choice, so a failure of the other robot's odometry would absorb the error and hide it from the fault
-  // test.
+  // test. Without NLOS branches, the poses may only have followed a burst that has just ended.
   bool refutes_parked() const {
+    if (!model_.can_be_blocked) return false;
     const auto is_parked_robot = [&](int k) {
       const TrackedMember& member = mixture_.members[k];
       return !member.is_beacon && member.odometry_record.moved_at < z_.stamp - kSettling;
