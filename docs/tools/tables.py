@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from dgorl.estimator.integrity.event_codes import Scope
 from dgorl.estimator.integrity.verdicts import TABLE
 from dgorl.estimator.output.world_verdict import WITHHOLDINGS
 from dgorl.io import size_limits
@@ -14,6 +15,13 @@ from dgorl.logs import columns, layouts
 DOCS = Path(__file__).parents[1]
 PAGES = (*DOCS.glob("reference/*.md"), *DOCS.glob("method/*.md"))
 MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
+GIVEN_UP = {
+    Scope.SOURCE: "The trust in its fixes",
+    Scope.ROBOT: "Its pose",
+    Scope.COMPONENT: "The world poses of its component",
+    Scope.TRACKED: "All tracked world poses",
+    Scope.EVERYBODY: "All world poses",
+}
 
 
 def as_code(words: Iterable[str]) -> str:
@@ -57,7 +65,7 @@ def verdict_rows() -> Iterator[tuple[str, ...]]:
     for row in TABLE:
         statuses = (row.status, WITHHOLDINGS[row.status].team_frame_status) if row.status else (None, None)
         patience = "after `fix_patience`" if row.is_patient else "at once"
-        given_up = f"{row.scope.value}, {patience}" if row.scope else "Nothing"
+        given_up = f"{GIVEN_UP[row.scope]}, {patience}" if row.scope else "Nothing"
         yield row.text, *(f"`{each}`" if each else "–" for each in statuses), given_up
 
 

@@ -165,6 +165,20 @@ def test_pickled_ticks_load_with_all_their_events(path: Path) -> None:
         assert contains(plain(tick), stored["values"])
 
 
+@pytest.mark.parametrize(
+    ("module", "enum", "names"),
+    [
+        ("world.frame", "Scope", "ROBOT COMPONENT TRACKED EVERYBODY"),
+        ("world_frame", "WorldEvidence", "POSE_MOVES_ROBOT POSE_MOVES_COMPONENT DRIFTED SOURCES_OBJECT DOCKS_MISLED"),
+        ("integrity.life_cycle.sources", "SourceState", "TRUSTED DISPUTED DISTRUSTED"),
+        ("life_cycle.sources", "SourceEvidence", "CONTESTED SETTLED OUTVOTED CONFIRMED WORLD_MOVED"),
+    ],
+)
+def test_the_codes_of_pickled_events_keep_their_meaning(module: str, enum: str, names: str) -> None:
+    for value, name in enumerate(names.split(), 1):
+        assert pickle.loads(f"cdgorl.estimator.{module}\n{enum}\n(I{value}\ntR.".encode()).name == name
+
+
 def test_the_pickles_of_0_8_get_the_defaults_of_later_fields() -> None:
     stored = json.loads((Path(__file__).parent / "d66af07/pickles.json").read_text())
     fix, configuration = (

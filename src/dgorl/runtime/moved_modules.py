@@ -16,8 +16,11 @@ MOVED: Mapping[str, str] = {
     "dgorl.estimator.calibration": "dgorl.estimator.optimization.calibration",
     "dgorl.estimator.evidence.tracked": "dgorl.estimator.pipeline.steps.judge_tracked",
     "dgorl.estimator.expansion.challenge": "dgorl.estimator.expansion.verification",
+    "dgorl.estimator.integrity.life_cycle.sources": "dgorl.estimator.integrity.event_codes",
     "dgorl.estimator.life_cycle": "dgorl.estimator.integrity.life_cycle",
-    "dgorl.estimator.world_frame": "dgorl.estimator.world.frame",
+    "dgorl.estimator.life_cycle.sources": "dgorl.estimator.integrity.event_codes",
+    "dgorl.estimator.world.frame": "dgorl.estimator.integrity.event_codes",
+    "dgorl.estimator.world_frame": "dgorl.estimator.integrity.event_codes",
     "dgorl.motion": "dgorl.sensing",  # Estimates and logs hold sensor faults.
     "dgorl.text": "dgorl.io.text",  # Settings hold read-only mappings.
 }
@@ -52,4 +55,4 @@ class MovedModules:
 
 def _find_present(name: str) -> str | None:
     package, _, last = name.rpartition(".")
-    return f"{MOVED[package]}.{last}" if package in MOVED else MOVED.get(name)
+    return f"{MOVED[package]}.{last}" if package in MOVED and name not in MOVED else MOVED.get(name)

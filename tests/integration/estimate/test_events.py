@@ -10,13 +10,12 @@ from dgorl import Fix, Range, localize
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.expansion.verification import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
+from dgorl.estimator.integrity.event_codes import Scope, SourceEvidence, SourceState, WorldEvidence
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
-from dgorl.estimator.integrity.verdicts import Scope, WorldEvidence
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
-from dgorl.estimator.world.frame import SourceEvidence, SourceState
 from dgorl.evaluation.output import events_lines
 from dgorl.evaluation.overturned import describe_overturned, find_overturned
 from dgorl.evaluation.records import collect

@@ -20,7 +20,7 @@ from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map
 from dgorl.estimator.store.segments import WORLD_KEY
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.initiation.proposals import Refusal
-from dgorl.estimator.world.frame import select_in_world
+from dgorl.estimator.world.frame_record import select_in_world
 from dgorl.estimator.world.monte_carlo.placing import passes_map
 from dgorl.logs.log import in_order
 from dgorl.measurements import known_at

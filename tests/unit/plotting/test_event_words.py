@@ -11,12 +11,12 @@ from dgorl.estimate import Witness, WorldStatus
 from dgorl.estimator.events import Event, EventKind
 from dgorl.estimator.expansion.verification import Ruling
 from dgorl.estimator.expansion.vetoes import Veto
+from dgorl.estimator.integrity.event_codes import SourceEvidence, SourceState, WorldEvidence
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
-from dgorl.estimator.integrity.verdicts import TABLE, WorldEvidence
+from dgorl.estimator.integrity.verdicts import TABLE
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
-from dgorl.estimator.world.frame import SourceEvidence, SourceState
 from dgorl.plotting.page import decisions
 from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
 

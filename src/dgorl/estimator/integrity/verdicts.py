@@ -2,35 +2,14 @@
 
 from __future__ import annotations
 
-from enum import Enum, auto
 from typing import NamedTuple
 
 from dgorl.estimate import Witness, WorldStatus
+from dgorl.estimator.integrity.event_codes import Scope, WorldEvidence
 from dgorl.estimator.integrity.life_cycle.losses import UrgentEvidence
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
 from dgorl.estimator.integrity.record import RANGES, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.store.segments import SegmentKey
-
-
-class Scope(Enum):
-    """What is given up."""
-
-    SOURCE = "The trust in its fixes"
-    ROBOT = "Its pose"
-    COMPONENT = "The world poses of its component"
-    """If that has the world frame, all dead-reckoned poses lose it too."""
-    TRACKED = "All tracked world poses"
-    EVERYBODY = "All world poses"
-
-
-class WorldEvidence(Enum):
-    """The causes of the events in which robots give up their world poses."""
-
-    POSE_MOVES_ROBOT = auto()
-    POSE_MOVES_COMPONENT = auto()
-    DRIFTED = auto()
-    SOURCES_OBJECT = auto()
-    DOCKS_MISLED = auto()
 
 
 class Row(NamedTuple):

@@ -30,7 +30,7 @@ from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 from dgorl.runtime.deferred import Deferring, deferrable
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.kinds import BY_NAME

@@ -25,7 +25,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 from dgorl.estimator.world.monte_carlo.clouds import ParticleFilter
 from dgorl.runtime.deferred import cached
 

@@ -28,7 +28,7 @@ from dgorl.estimator.tracking.initiation.proposals import (
 from dgorl.estimator.tracking.model import judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.estimator.world.fixes.outcome import FixOutcome, apply_fixes
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 
 
 @dataclass

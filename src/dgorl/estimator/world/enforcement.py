@@ -7,14 +7,15 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from dgorl.estimator.events import EventKind, report
+from dgorl.estimator.integrity.event_codes import Scope, SourceEvidence
 from dgorl.estimator.integrity.life_cycle.losses import Poses, UrgentEvidence, remove_poses, without_members
 from dgorl.estimator.integrity.life_cycle.robots import Evidence
 from dgorl.estimator.integrity.record import PoseFinding, PoseRecord
-from dgorl.estimator.integrity.verdicts import TABLE, Row, Scope
+from dgorl.estimator.integrity.verdicts import TABLE, Row
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.frame import SourceEvidence, WorldFrame, find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import WorldFrame, find_track_of, select_in_world
 
 
 class WorldPoses(NamedTuple):

@@ -12,7 +12,7 @@ from dgorl.estimator.pipeline.steps.check_fixes import _count_misleading_docks, 
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.fix_tests import FixTests, Source
 from dgorl.estimator.world.fixes.faults import find_wrong_fixes
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 from tests.support.checkpoints import tracked_team
 
 R1, R2, R3 = (SegmentKey(name, 0, 0.0) for name in ("r1", "r2", "r3"))

@@ -24,7 +24,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, checkpoint_due, checkpoint_settled
 from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, initiate_track
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 
 
 class Restoration(NamedTuple):

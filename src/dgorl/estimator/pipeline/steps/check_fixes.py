@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from dgorl.estimate import Witness
+from dgorl.estimator.integrity.event_codes import SourceEvidence
 from dgorl.estimator.integrity.independence import find_sources
 from dgorl.estimator.integrity.life_cycle.robots import State
 from dgorl.estimator.integrity.life_cycle.tuning import LIFE_CYCLE
@@ -19,7 +20,7 @@ from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.tuning import TRACKING
-from dgorl.estimator.world.frame import SourceEvidence, find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import find_track_of, select_in_world
 
 _ONSET_S = 2.0
 """A robot has driven into a fault if it moved within this time before the onset."""

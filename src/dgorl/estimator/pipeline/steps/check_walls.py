@@ -15,7 +15,7 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.judge_poses import apply_records
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.frame import WorldFrame, find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import WorldFrame, find_track_of, select_in_world
 from dgorl.estimator.world.walls.path import CheckedPath, add_crossings, check_path, list_places
 from dgorl.sensing.faults import SensorFault, map_disagrees, outside_map, pose_withdrawn
 

@@ -24,7 +24,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, Refusal, initiate_track, refuse
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.frame import select_in_world
+from dgorl.estimator.world.frame_record import select_in_world
 from dgorl.estimator.world.monte_carlo.placing import passes_map
 
 

@@ -14,7 +14,7 @@ from dgorl.estimator.pipeline.jumps import count_world_jumps
 from dgorl.estimator.pipeline.removal import forget_robots
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.world.enforcement import WorldPoses, enforce
-from dgorl.estimator.world.frame import find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import find_track_of, select_in_world
 
 
 def find_jumped(checkpoint: Checkpoint, previous: Checkpoint) -> set[SegmentKey]:

@@ -18,7 +18,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.tracking.track import Track
-from dgorl.estimator.world.frame import find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import find_track_of, select_in_world
 from dgorl.estimator.world.monte_carlo.clouds import continue_filters
 from dgorl.estimator.world.monte_carlo.placing import place_found
 from dgorl.estimator.world.walls.path import CheckedPath

@@ -19,7 +19,7 @@ from dgorl.estimator.tracking.start import with_new_heights
 from dgorl.estimator.tracking.tags import find_tagged_robots, follow_alone
 from dgorl.estimator.tracking.track import Run, Track
 from dgorl.estimator.world.fixes.outcome import FixOutcome
-from dgorl.estimator.world.frame import select_in_world
+from dgorl.estimator.world.frame_record import select_in_world
 
 
 class Followed(NamedTuple):

@@ -12,7 +12,7 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.tracking.fix_tests import FixTests
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import WorldFrame
+from dgorl.estimator.world.frame_record import WorldFrame
 from dgorl.sensing.faults import (
     SensorFault,
     degraded_fixes,

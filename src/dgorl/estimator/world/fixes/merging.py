@@ -32,7 +32,7 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.enforcement import WorldPoses, enforce
 from dgorl.estimator.world.fixes.alignment import WorldPose, find_world_pose, propagate_fix
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import find_track_of
+from dgorl.estimator.world.frame_record import find_track_of
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.measurements import Fix
 

@@ -29,7 +29,7 @@ from dgorl.estimator.world.fixes.operator_poses import (
     settle_dispute,
 )
 from dgorl.estimator.world.fixes.relocation import find_correction, relocate
-from dgorl.estimator.world.frame import WorldFrame, find_track_of, select_in_world
+from dgorl.estimator.world.frame_record import WorldFrame, find_track_of, select_in_world
 from dgorl.measurements import WORLD, Fix
 
 _WITHOUT_EFFECT = (Initiation.DISPUTED, Initiation.DISMISSED)

@@ -19,7 +19,7 @@ from dgorl.estimator.world.enforcement import WorldPoses, enforce
 from dgorl.estimator.world.fixes.alignment import fix_sigma
 from dgorl.estimator.world.fixes.merging import merge_at_fix, with_covariance
 from dgorl.estimator.world.fixes.tuning import FIXES
-from dgorl.estimator.world.frame import find_track_of
+from dgorl.estimator.world.frame_record import find_track_of
 from dgorl.measurements import Fix
 
 Follow = Callable[[Track], Track]

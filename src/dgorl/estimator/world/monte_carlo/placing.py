@@ -16,7 +16,7 @@ from dgorl.estimator.tracking.initiation.proposals import Origin, Refusal, initi
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import WorldPose
 from dgorl.estimator.world.fixes.merging import propose_world_pose
-from dgorl.estimator.world.frame import find_track_of
+from dgorl.estimator.world.frame_record import find_track_of
 from dgorl.estimator.world.monte_carlo.clouds import Candidate, ParticleFilter
 from dgorl.estimator.world.monte_carlo.tuning import MONTE_CARLO
 

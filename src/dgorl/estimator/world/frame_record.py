@@ -4,34 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
-from enum import Enum, auto
 from math import inf
 
 from dgorl.estimator.events import EventKind, report
+from dgorl.estimator.integrity.event_codes import SourceEvidence, SourceState
 from dgorl.estimator.integrity.record import PoseRecords
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.walls.path import CheckedPath
 from dgorl.measurements import Fix
-
-
-class SourceEvidence(Enum):
-    """The causes of the events about a robot's fixes."""
-
-    CONTESTED = auto()
-    SETTLED = auto()
-    OUTVOTED = auto()
-    CONFIRMED = auto()
-    WORLD_MOVED = auto()
-
-
-class SourceState(Enum):
-    """The results of these events."""
-
-    TRUSTED = auto()
-    DISPUTED = auto()
-    DISTRUSTED = auto()
 
 
 @dataclass(frozen=True)
