@@ -10,6 +10,7 @@ import numpy as np
 
 from benchmarks.tables import median_time, number
 from dgorl import Log, Status
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, height_error, is_wrong, position_nees
 from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
@@ -45,7 +46,7 @@ def run(
 ) -> Records:
     """Replay a log as ``dgorl run`` does, and pair the estimates with the ground truth."""
     with gc_frozen():
-        ticks = replay(log, log.settings(settings), initial=initial, estimator=estimator, egos=egos)
+        ticks = replay(log, log.settings(settings), initial=initial, estimator=choose_estimator(estimator), egos=egos)
         return collect(ticks, log.truth, log.true_heights)
 
 

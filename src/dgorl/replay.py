@@ -8,12 +8,10 @@ from dataclasses import dataclass, replace
 from itertools import chain, islice
 from math import ceil, floor
 from pathlib import Path
-from typing import Any, Literal, NoReturn
+from typing import Any, Literal, NoReturn, Protocol
 
 import numpy as np
 
-from dgorl.comparison.baselines import estimators
-from dgorl.comparison.baselines.estimator import TeamEstimator
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
@@ -48,6 +46,28 @@ PAUSE_S = 60.0
 """A replay treats a gap of more than this many seconds without any measurement as a pause, and skips it."""
 AFTER_ODOMETRY_S = 60.0
 """A replay ends at most this many seconds after the last odometry, because no robot can be located without odometry."""
+OURS = ("dgorl", "dgorl-graph")
+"""DGORL's two modes. The second is the first with the setting ``optimize: every_update``."""
+
+
+class TeamEstimator(Protocol):
+    """An estimator of a whole team.
+
+    Call ``update`` with increasing times in seconds, and pass its result to ``view`` with the same time.
+    """
+
+    def add(self, measurement: Measurement) -> None:
+        """Add a measurement of any robot. Measurements must be added in the order in which they become available."""
+
+    def update(self, now: float) -> Any:
+        """Process the measurements up to the time ``now``, and return the team's state for use with ``view``."""
+
+    def view(self, robot: str, state: Any, now: float) -> Estimate:
+        """Return the estimates of all peers in the body frame of ``robot``."""
+
+
+Estimator = str | Callable[[Log, Configuration, str], TeamEstimator]
+"""One of ``OURS``, or a function that creates a baseline from a log, its settings and the value of ``initial``."""
 
 
 @dataclass(frozen=True)
@@ -73,8 +93,10 @@ class Replay:
     """
 
     def __init__(
-        self, log: Log, configuration: Configuration, initial: str, egos: Sequence[str], estimator: str
+        self, log: Log, configuration: Configuration, initial: str, egos: Sequence[str], estimator: Estimator
     ) -> None:
+        if isinstance(estimator, str) and estimator not in OURS:
+            raise DgorlError(f"the estimator must be {' or '.join(OURS)}, or create a baseline; got `{estimator}`")
         _check_size(log, configuration)
         log, configuration = apply_corrections(log, configuration)
         self._log, self._configuration, self._initial, self._estimator = log, configuration, initial, estimator
@@ -86,7 +108,7 @@ class Replay:
         """The robots that every estimate lists as peers, even before any of their data has arrived."""
         self.pauses: tuple[tuple[float, float], ...] = ()
         """The skipped pauses, each as the times of the last measurement before it and the first one after it."""
-        self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator in estimators.OURS else ())
+        self._slow_steps = SlowSteps(log.measurements if log.live is None and estimator in OURS else ())
         self._span = TimeSpan()
         self._times: Iterable[float]
         if log.live is not None:
@@ -106,7 +128,7 @@ class Replay:
             self._steps = _steps_at(measurements, known, times, self._slow_steps)
         # Robots that estimate only their neighborhood need one estimator each. Otherwise one estimator serves all.
         limit = configuration.neighbourhood
-        is_local = estimator in estimators.OURS and limit != "all" and len(set(log.robots) - configuration.tags) > limit
+        is_local = estimator in OURS and limit != "all" and len(set(log.robots) - configuration.tags) > limit
         groups: Sequence[Sequence[str]] = [(ego,) for ego in egos] if is_local else [egos]
         self._teams: list[tuple[TeamEstimator, Sequence[str]]] = []
         for group in groups:
@@ -180,13 +202,14 @@ class Replay:
     def _make(self, configuration: Configuration, around: str | None, beside: TeamEstimator | None) -> TeamEstimator:
         """Create an estimator for the whole team, or only for the neighborhood of the robot ``around``.
 
-        If ``beside`` is given, the new estimator shares that estimator's measurement store.
+        If ``beside`` is given, the new estimator shares that estimator's measurement store. Baselines always estimate
+        the whole team.
         """
-        team = estimators.make(
-            self._estimator, self._log, configuration, initial=self._initial, around=around, beside=beside
-        )
-        if isinstance(team, Team):
-            team.frame.robots.update(set(self._log.robots) - configuration.tags)
+        if callable(self._estimator):
+            return self._estimator(self._log, configuration, self._initial)
+        team = Team(configuration, around, beside if isinstance(beside, Team) else None)
+        team.optimizes_updates |= self._estimator == "dgorl-graph"
+        team.frame.robots.update(set(self._log.robots) - configuration.tags)
         return team
 
     def _restart(self, step: LiveStep, egos: Sequence[str], beside: TeamEstimator | None) -> TeamEstimator:
@@ -309,7 +332,7 @@ def replay(
     *,
     initial: str = "known",
     egos: Sequence[str] | None = None,
-    estimator: str = "dgorl",
+    estimator: Estimator = "dgorl",
 ) -> Replay:
     """Return the updates of a replay, which estimates each ego robot's peers from past measurements only.
 
@@ -322,8 +345,7 @@ def replay(
         initial: ``known`` uses the log's initial poses. A journal always uses those that its agent had.
         egos: The robots whose estimates are wanted. The default is all robots, or the robot that wrote the journal.
             ``WORLD`` gives the tags in the world frame, and is the default in a log without robots.
-        estimator: One of ``baselines.estimators.NAMES``. If the initial poses are unknown, a baseline starts from the
-            first poses that DGORL tracks.
+        estimator: A mode of DGORL, or a function that creates a baseline.
 
     Raises:
         DgorlError: An ego robot or the estimator is unknown, a required input is missing, or a size limit is exceeded.
@@ -334,7 +356,7 @@ def replay(
         if ego in configuration.tags:
             frames = ", ".join(driven or (WORLD,))
             raise DgorlError(f"{log.path}: `{ego}` is a tag, which has no frame; choose one of {frames}")
-        if ego == WORLD and estimator not in estimators.OURS:
+        if ego == WORLD and estimator not in OURS:
             raise DgorlError(f"{log.path}: only DGORL locates tags in the frame `world`; leave out --estimator")
         if ego not in log.robots and not (ego == WORLD and configuration.tags):
             raise DgorlError(f"{log.path}: no robot named `{ego}`; the log has {', '.join(log.robots)}")

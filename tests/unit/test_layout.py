@@ -19,7 +19,7 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
-    estimator permit localizer live.clocks protocol logs recording simulation comparison.baselines replay smoothing
+    estimator permit localizer live.clocks protocol logs recording simulation replay smoothing
     evaluation comparison calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
     diagnostics plotting comparison.figures cli __main__
 """.split()  # noqa: SIM905

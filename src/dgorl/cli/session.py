@@ -18,7 +18,7 @@ from dgorl.cli.floor import draw_floor
 from dgorl.cli.progress import show_progress
 from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
-from dgorl.comparison.baselines.estimators import OURS
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import Configuration, merge, site_map_of
 from dgorl.diagnostics.anchors import check_anchors
 from dgorl.diagnostics.initial_poses import check_initial_poses
@@ -70,7 +70,7 @@ from dgorl.plotting.figures import write_figures
 from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
 from dgorl.plotting.page.html import write_report
 from dgorl.plotting.page.site_map import draw_site_map
-from dgorl.replay import Replay, Tick, replay
+from dgorl.replay import OURS, Replay, Tick, replay
 from dgorl.runtime.resources import gc_frozen
 from dgorl.smoothing.smoother import Smoother
 
@@ -265,7 +265,13 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
     """Replay the session's log and write the result folder. Return the summary and the paths of the figures."""
     configuration = session.configuration()
     log, corrected = apply_corrections(session.log, configuration)
-    ticks = replay(log, corrected, initial=session.initial, egos=session.egos or None, estimator=session.estimator)
+    ticks = replay(
+        log,
+        corrected,
+        initial=session.initial,
+        egos=session.egos or None,
+        estimator=choose_estimator(session.estimator),
+    )
     if not len(ticks):
         raise DgorlError(
             f"{log.path}: there is nothing to localize, because the log is shorter than one update period "

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration
-from dgorl.comparison.baselines.estimators import make
+from dgorl.comparison.baselines.estimators import choose_estimator, make
 from dgorl.comparison.baselines.unknown import REASON
 from dgorl.configuration import merge
 from dgorl.errors import DgorlError, LogError
@@ -40,7 +40,7 @@ def configuration(log: Log) -> Configuration:
 
 
 def run(name: str, log: Log, initial: str = "known") -> Records:
-    return collect(replay(log, configuration(log), initial=initial, estimator=name), log.truth)
+    return collect(replay(log, configuration(log), initial=initial, estimator=choose_estimator(name)), log.truth)
 
 
 @cache
@@ -132,8 +132,8 @@ def test_measurements_between_updates_use_their_own_timestamp() -> None:
     log = team(sensors=("range",), steps=24)
     fine = configuration(log)
     coarse = replace(fine, period=2.0)
-    a = collect(replay(log, fine, estimator="split-ci"), log.truth).pairs["r1", "r2"]
-    b = collect(replay(log, coarse, estimator="split-ci"), log.truth).pairs["r1", "r2"]
+    a = collect(replay(log, fine, estimator=choose_estimator("split-ci")), log.truth).pairs["r1", "r2"]
+    b = collect(replay(log, coarse, estimator=choose_estimator("split-ci")), log.truth).pairs["r1", "r2"]
     common = np.isin(a.t, b.t)
     assert common.sum() == len(b.t) == 6
     np.testing.assert_allclose(a.pose[common], b.pose, atol=1e-9)
@@ -174,7 +174,7 @@ def test_missing_inputs_are_explained() -> None:
     with pytest.raises(DgorlError, match="trn needs `--initial known`"):
         make("trn", log, settings, initial="unknown")
     with pytest.raises(DgorlError, match="no initial pose for r1"):
-        replay(replace(log, starts={}), settings, estimator="ci")
+        replay(replace(log, starts={}), settings, estimator=choose_estimator("ci"))
     with pytest.raises(DgorlError, match="no estimator is called `splitci`; did you mean `split-ci`"):
         make("splitci", log, settings)
 

@@ -10,6 +10,7 @@ from contextlib import closing
 import numpy as np
 import pytest
 
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.errors import DgorlError, LogError
 from dgorl.evaluation import output
@@ -230,7 +231,7 @@ def test_a_replay_reproduces_the_clock_estimation(tmp_path, log, configuration):
     assert set(live_estimates[-1].estimates["r1"]) == {"r2", "r3"}
     assert live_estimates[-1].estimates["r1"]["r2"].pose is not None
     with pytest.raises(DgorlError, match="baselines cannot replay"):
-        replay(result, configuration, estimator="naive")
+        replay(result, configuration, estimator=choose_estimator("naive"))
 
 
 def shifted(bundle: Bundle, offset: float) -> Bundle:

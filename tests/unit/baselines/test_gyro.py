@@ -8,6 +8,7 @@ import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.calibration.motion import fit_motion
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.evaluation.metrics import figures
 from dgorl.evaluation.records import collect
@@ -19,7 +20,7 @@ SKID = Scenario(robots=2, steps=60, area=20.0, sensors=("range",), route="wareho
 
 def heading_rmse(scenario: Scenario, estimator: str) -> float | None:
     log = simulate(scenario)
-    records = collect(replay(log, log.settings(), estimator=estimator), log.truth)
+    records = collect(replay(log, log.settings(), estimator=choose_estimator(estimator)), log.truth)
     return figures(records.between_robots())["all_ticks_heading_rmse_deg"]
 
 

@@ -1,4 +1,4 @@
 """The baseline estimators that DGORL is compared with.
 
-``estimator`` defines the common interface, and ``estimators.make`` creates an estimator by name.
+Each implements ``replay.TeamEstimator``, and ``estimators.make`` creates one by name.
 """

@@ -1,11 +1,11 @@
-"""Creates DGORL or one of its baselines by name."""
+"""Creates the baselines by name."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Literal, get_args
 
-from dgorl.comparison.baselines.estimator import TeamEstimator
 from dgorl.comparison.baselines.filters import FilterTeam
 from dgorl.comparison.baselines.gyro import GyroAided
 from dgorl.comparison.baselines.intersection import IntersectionTeam, NaiveTeam, SplitIntersectionTeam
@@ -14,39 +14,28 @@ from dgorl.comparison.baselines.unknown import AfterTracking
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError, LogError
 from dgorl.io.text import nearest
-from dgorl.localizer import Team
 from dgorl.logs.elevation import Altitude, Terrain
 from dgorl.logs.log import Log
+from dgorl.replay import OURS, Estimator, TeamEstimator
 
 Name = Literal["dgorl", "dgorl-graph", "dead-reckoning", "naive", "ci", "split-ci", "trn", "gtsam-fixed-lag"]
 NAMES: tuple[Name, ...] = get_args(Name)
 """The names of DGORL and its baselines, as ``--estimator`` accepts them."""
-OURS = ("dgorl", "dgorl-graph")
-"""DGORL's two modes. The second is the first with the setting ``optimize: every_update``."""
 
 
-def make(
-    name: str,
-    log: Log,
-    configuration: Configuration,
-    *,
-    initial: str = "known",
-    around: str | None = None,
-    beside: TeamEstimator | None = None,
-) -> TeamEstimator:
-    """Create an estimator for the robots of a log, without adding its measurements.
+def choose_estimator(name: str) -> Estimator:
+    """Return the argument ``estimator`` of a replay for one of the ``NAMES``."""
+    return name if name in OURS else partial(make, name)
 
-    With ``initial="unknown"``, DGORL runs first and supplies a baseline's initial poses. In a large team, DGORL
-    estimates only the robots near the robot ``around``, and can share the stored measurements of the estimator
-    ``beside``. Baselines always estimate the whole team.
+
+def make(name: str, log: Log, configuration: Configuration, initial: str = "known") -> TeamEstimator:
+    """Create a baseline for the robots of a log, without adding its measurements.
+
+    With ``initial="unknown"``, DGORL runs first and supplies the baseline's initial poses.
 
     Raises DgorlError for an unknown name, MissingExtraError for a missing package, and LogError if the log lacks an
-    input that the estimator needs.
+    input that the baseline needs.
     """
-    if name in OURS:
-        team = Team(configuration, around, beside if isinstance(beside, Team) else None)
-        team.optimizes_updates |= name == "dgorl-graph"
-        return team
     robots = [name for name in log.robots if name not in configuration.tags]
     baseline = GyroAided(_baseline(name, log, configuration, initial))
     return baseline if initial == "known" else AfterTracking(baseline, robots, configuration)

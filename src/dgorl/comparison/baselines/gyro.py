@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from dgorl.comparison.baselines.estimator import TeamEstimator
 from dgorl.estimate import Estimate
 from dgorl.estimator.sensors.gyro import GyroFusion
 from dgorl.measurements import Measurement, Movement, YawRate
+from dgorl.replay import TeamEstimator
 
 
 class TeamGyroFusion:

@@ -26,7 +26,7 @@ from dgorl.measurements import (
 from dgorl.se2 import Array
 
 if TYPE_CHECKING:
-    from dgorl.comparison.baselines.estimator import TeamEstimator
+    from dgorl.replay import TeamEstimator
 
 FRAME_SIGMA = 1e-3
 """Standard deviation of the prior that fixes the first robot at the origin, in meters and radians."""

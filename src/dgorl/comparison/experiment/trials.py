@@ -13,6 +13,7 @@ from typing import Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.comparison.experiment.bounds import bound
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import Status
@@ -65,7 +66,7 @@ def run(trial: Trial) -> Outcome:
     bounds = _bound(trial, log, configuration)
     errors, timings = [], []
     for estimator in trial.estimators:
-        ticks = replay(log, configuration, initial=trial.initial, estimator=estimator)
+        ticks = replay(log, configuration, initial=trial.initial, estimator=choose_estimator(estimator))
         laps: list[list[float]] = []
         # A full garbage collection would charge one update for scanning all modules and earlier results.
         with gc_frozen(), Stopwatch() as watch:

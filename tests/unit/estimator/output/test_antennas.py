@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Localizer, Range, Status, se2
+from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode
@@ -102,7 +103,9 @@ def test_a_robot_with_antennas_but_no_odometry_is_not_located(estimator: str) ->
     log = stationary_log(3)
     without_odometry = tuple(m for m in log.measurements if not (isinstance(m, Displacement) and m.robot == "r2"))
     configuration = merge(Configuration(period=10.0), log.configuration, "simulated")
-    (*_, last) = replay(replace(log, measurements=without_odometry), configuration, estimator=estimator)
+    (*_, last) = replay(
+        replace(log, measurements=without_odometry), configuration, estimator=choose_estimator(estimator)
+    )
     peer = last.estimates["r1"].get("r2")
     assert peer is None or peer.pose is None
 
