@@ -20,7 +20,7 @@ PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
     estimator permit localizer live.clocks protocol logs recording simulation replay smoothing
-    evaluation comparison calibration live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
+    evaluation calibration comparison live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
     diagnostics plotting comparison.figures cli __main__
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")

@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from dgorl.calibration.fit import Fit, Panel
+from dgorl.calibration.gyro_fusion import TeamGyroFusion
 from dgorl.calibration.odometry_noise import RATES, fit_noise
 from dgorl.calibration.spans import Rows, Spans, odometry_of, spans
 from dgorl.calibration.statistics import (
@@ -20,7 +21,6 @@ from dgorl.calibration.statistics import (
     jackknife,
     observable_coefficients,
 )
-from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.configuration import Motion
 from dgorl.io.text import brief
 from dgorl.logs.log import Log
