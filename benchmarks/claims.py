@@ -12,12 +12,12 @@ from benchmarks.paper import FIRST_SCORED_S, KNOWN
 from benchmarks.scoring import run, squared_errors
 from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import WORLD, Scenario, se2, simulate
-from dgorl.comparison.experiment import one_robot
-from dgorl.comparison.experiment.experiments import RANGE_SIGMAS_M, with_ranges
-from dgorl.comparison.experiment.statistics import ratio, root_ratio
-from dgorl.comparison.solvers.comparison import compare_solvers
-from dgorl.evaluation.records import Records
+from dgorl.research.comparison.experiment import one_robot
+from dgorl.research.comparison.experiment.experiments import RANGE_SIGMAS_M, with_ranges
+from dgorl.research.comparison.experiment.statistics import ratio, root_ratio
+from dgorl.research.comparison.solvers.comparison import compare_solvers
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.records import Records
 
 Row = tuple[str, str, str]
 

@@ -14,8 +14,8 @@ from tests.support.live.real_team import agents, play, prepare
 from benchmarks.options import Options
 from benchmarks.tables import number, table
 from dgorl import Scenario, simulate
-from dgorl.live.fleet.fleet import Fleet
-from dgorl.live.fleet.results import reports_of
+from dgorl.tools.fleet.fleet import Fleet
+from dgorl.tools.fleet.results import reports_of
 
 TEAM = Scenario(robots=3, period=0.1, steps=300, area=20.0, sensors=("range",))
 MOST_ALLOCATED_MB = {False: 47.0, True: 50.0}

@@ -10,9 +10,9 @@ from benchmarks.options import Options
 from benchmarks.scoring import SCORE_COLUMNS, run, score
 from benchmarks.tables import describe_seeds, median_time, table
 from dgorl import Log, Measurement, Odometry, Range, Scenario, simulate
-from dgorl.evaluation.metrics import is_wrong
-from dgorl.evaluation.records import PairRecord
 from dgorl.measurements import known_at
+from dgorl.tools.evaluation.metrics import is_wrong
+from dgorl.tools.evaluation.records import PairRecord
 
 SEEDS = 5
 TEAM = Scenario(robots=5, area=24.0, steps=240, speed=0.7, sensors=("range",), route="warehouse", parked=3.0)

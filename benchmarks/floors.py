@@ -17,15 +17,15 @@ from benchmarks.scoring import run, score, squared_errors
 from benchmarks.tables import INTERVALS, describe_seeds, number, table, with_interval
 from dgorl import Log, Scenario
 from dgorl.cli.floor_options import FLOOR_TEAM
-from dgorl.comparison.experiment.statistics import ratio
-from dgorl.evaluation.metrics import is_wrong
-from dgorl.evaluation.records import PairRecord
-from dgorl.evaluation.world_scores import record_world_poses
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.occupancy.grid import FREE, OccupancyMap
+from dgorl.research.comparison.experiment.statistics import ratio
 from dgorl.simulation.racks import map_racks
 from dgorl.simulation.recording import record_motion
 from dgorl.simulation.world import move
+from dgorl.tools.evaluation.metrics import is_wrong
+from dgorl.tools.evaluation.records import PairRecord
+from dgorl.tools.evaluation.world_scores import record_world_poses
 
 TEAMS = 6
 TEAM = replace(FLOOR_TEAM, robots=4, steps=960, fixes=("map",))

@@ -17,8 +17,8 @@ from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Client, ClosedLoop, Configuration, Estimate, Guard, Odometry, PowerLoss, Wheels
 from dgorl.live.agent.newest import NewestEstimate
-from dgorl.live.fleet.fleet import find_free_ports
 from dgorl.runtime.deferred import changed
+from dgorl.tools.fleet.fleet import find_free_ports
 
 DECLARED = Configuration(odometry={"default": "differential"})
 SEEDS = 40

@@ -9,7 +9,7 @@ from benchmarks.scoring import run
 from benchmarks.tables import describe_seeds, number, table
 from benchmarks.teams import REAL_RADIOS
 from dgorl import simulate
-from dgorl.evaluation.metrics import figures
+from dgorl.tools.evaluation.metrics import figures
 
 SEEDS = 10
 TEAM = replace(

@@ -20,7 +20,6 @@ from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Configuration, Scenario, simulate
 from dgorl.live.agent.sensor_lines import InvalidValue, read_line
-from dgorl.live.fleet import fleet as fleets
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
@@ -32,6 +31,7 @@ from dgorl.protocol.bundles.bundle import Moved
 from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import Signer
 from dgorl.protocol.bundles.wire import seal
+from dgorl.tools.fleet import fleet as fleets
 
 SEEDS = 2
 UWB = Scenario(steps=240, area=30.0, sensors=("range",))

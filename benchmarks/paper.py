@@ -11,13 +11,13 @@ from benchmarks.options import Options
 from benchmarks.scoring import SCORE_COLUMNS, run, score, squared_errors
 from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import Log, Scenario, simulate
-from dgorl.comparison.baselines.estimators import NAMES
-from dgorl.comparison.experiment.bounds import bound
-from dgorl.comparison.experiment.experiments import available
-from dgorl.comparison.experiment.statistics import root_ratio
-from dgorl.evaluation.records import Records
 from dgorl.replay import known_starts
+from dgorl.research.comparison.baselines.estimators import NAMES
+from dgorl.research.comparison.experiment.bounds import bound
+from dgorl.research.comparison.experiment.experiments import available
+from dgorl.research.comparison.experiment.statistics import root_ratio
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.records import Records
 
 SEEDS = 10
 KNOWN = Scenario(terrain=True)

@@ -14,9 +14,9 @@ from scipy.stats import spearmanr
 from benchmarks.options import RESERVED_SEED
 from benchmarks.tables import describe_seeds, number, table
 from dgorl.cli.commands.plan import Options, RoundOptions
-from dgorl.evaluation.plans import ANCHOR_COUNTS, Plan, compare_setups, driving_of
 from dgorl.runtime.resources import gc_frozen
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
+from dgorl.tools.evaluation.plans import ANCHOR_COUNTS, Plan, compare_setups, driving_of
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

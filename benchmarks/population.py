@@ -12,12 +12,12 @@ import numpy as np
 from benchmarks.scoring import Score, has_wrong_distance, score, squared_errors
 from dgorl import Log, Range, Scenario
 from dgorl.configuration import MeasuredOdometry
-from dgorl.evaluation.metrics import is_wrong
-from dgorl.evaluation.records import PairRecord
 from dgorl.se2 import Array
 from dgorl.simulation.recording import record_motion
 from dgorl.simulation.scenario import Route
 from dgorl.simulation.world import Trajectories, move
+from dgorl.tools.evaluation.metrics import is_wrong
+from dgorl.tools.evaluation.records import PairRecord
 
 T = TypeVar("T")
 

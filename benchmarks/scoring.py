@@ -10,12 +10,12 @@ import numpy as np
 
 from benchmarks.tables import median_time, number
 from dgorl import Log, Status
-from dgorl.comparison.baselines.estimators import choose_estimator
-from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, height_error, is_wrong, position_nees
-from dgorl.evaluation.records import PairRecord, Records, collect
 from dgorl.replay import replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator
 from dgorl.runtime.resources import gc_frozen
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, WRONG_SIGMAS, height_error, is_wrong, position_nees
+from dgorl.tools.evaluation.records import PairRecord, Records, collect
 
 WRONG_DISTANCE_M = 1.5
 """A distance is wrong if its error exceeds both this and ``WRONG_SIGMAS`` standard deviations, whatever the status."""

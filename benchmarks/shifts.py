@@ -13,11 +13,11 @@ from benchmarks.options import Options
 from benchmarks.scoring import NEAR_M, is_wrong_and_near, run, squared_errors
 from benchmarks.tables import describe_seeds, table, with_interval
 from dgorl import Scenario, simulate
-from dgorl.comparison.experiment.statistics import ratio, root_ratio
-from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
-from dgorl.evaluation.records import PairRecord
+from dgorl.research.comparison.experiment.statistics import ratio, root_ratio
 from dgorl.se2 import Array
 from dgorl.simulation.shifts import off_times
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
+from dgorl.tools.evaluation.records import PairRecord
 
 SEEDS = 12
 DURATION_S = 900.0

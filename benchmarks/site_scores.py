@@ -11,10 +11,10 @@ import numpy as np
 from benchmarks.scoring import NEAR_M
 from benchmarks.tables import number, with_interval
 from dgorl import WORLD, Estimate, Scenario, Status, se2
-from dgorl.comparison.experiment.statistics import ratio
-from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
+from dgorl.research.comparison.experiment.statistics import ratio
 from dgorl.se2 import Array
 from dgorl.simulation.shifts import off_times
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 
 COLUMNS = ("With a world pose (%)", "Its RMSE (m)", "Its coverage (%)", "Near peers located (%)", "Misled (s/h)")
 

@@ -18,10 +18,10 @@ from benchmarks.options import Options
 from benchmarks.population import MISLED_S, Outcome, judge
 from benchmarks.scoring import is_wrong_and_near, run, squared_errors
 from benchmarks.tables import INTERVALS, median_time, number, table, with_interval
-from dgorl.comparison.experiment.statistics import ratio, root_ratio
-from dgorl.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
-from dgorl.evaluation.records import PairRecord
 from dgorl.measurements import known_at
+from dgorl.research.comparison.experiment.statistics import ratio, root_ratio
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, is_wrong, position_nees
+from dgorl.tools.evaluation.records import PairRecord
 
 RESERVED_ROUND = 1000
 """No change of the estimator may be judged on this round of the gate."""

@@ -17,8 +17,8 @@ from benchmarks.options import Options
 from benchmarks.scoring import SCORE_COLUMNS, score
 from benchmarks.tables import describe_seeds, table
 from dgorl import Log, Scenario, simulate
-from dgorl.evaluation.records import PairRecord, collect
 from dgorl.logs.writer import write_folder
+from dgorl.tools.evaluation.records import PairRecord, collect
 
 SEEDS = 5
 TEAMS = tuple(row for row in teams.ROWS if row[0] in ("Warehouse", "Warehouse with racks"))

@@ -13,12 +13,12 @@ from benchmarks.options import Options
 from benchmarks.scoring import SCORE_COLUMNS, run, score
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario, simulate
-from dgorl.comparison.bench.cases import GRAPHS
-from dgorl.comparison.experiment.experiments import available
-from dgorl.comparison.experiment.workers import on_processes
-from dgorl.comparison.solvers.comparison import PEERS, compare_solvers
-from dgorl.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
-from dgorl.comparison.solvers.table import SolverTable
+from dgorl.research.comparison.bench.cases import GRAPHS
+from dgorl.research.comparison.experiment.experiments import available
+from dgorl.research.comparison.experiment.workers import on_processes
+from dgorl.research.comparison.solvers.comparison import PEERS, compare_solvers
+from dgorl.research.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
+from dgorl.research.comparison.solvers.table import SolverTable
 from dgorl.runtime.resources import peak_rss_mb
 
 Task = TypeVar("Task")

@@ -9,8 +9,8 @@ from benchmarks.options import Options
 from benchmarks.scoring import SCORE_COLUMNS, run, score
 from benchmarks.tables import describe_seeds, median_time, number, table
 from dgorl import Scenario, simulate
-from dgorl.evaluation.records import PairRecord
 from dgorl.simulation.world import move
+from dgorl.tools.evaluation.records import PairRecord
 
 SEEDS = 20
 TEAM = Scenario(robots=3, area=16.0, steps=300, period=0.2, sensors=("range",), route="warehouse", parked=2.0)

@@ -12,13 +12,13 @@ from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario
 from dgorl.cli.floor_options import FLOOR_TEAM
-from dgorl.evaluation.floor import FloorAssessment
-from dgorl.evaluation.trials import assess_team
 from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.files import OFFICE
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.simulation.scenario import Positions
+from dgorl.tools.evaluation.floor import FloorAssessment
+from dgorl.tools.evaluation.trials import assess_team
 
 TEAMS = 24
 ANCHORS = 8

@@ -7,7 +7,7 @@ from math import inf, nan
 
 import numpy as np
 
-from dgorl.comparison.experiment.statistics import bootstrap
+from dgorl.research.comparison.experiment.statistics import bootstrap
 from dgorl.se2 import Array
 
 INTERVALS = "Parentheses give 95 % bootstrap intervals over the teams."

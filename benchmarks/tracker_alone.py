@@ -22,10 +22,10 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.model import build_model, judge_sensors
 from dgorl.estimator.tracking.track import Run, Track
-from dgorl.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 from dgorl.localizer import Team
 from dgorl.measurements import known_at
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, WRONG_M, WRONG_SIGMAS
 
 PERIOD_S = 1.0
 START_SIGMA = 0.01

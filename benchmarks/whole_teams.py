@@ -13,7 +13,7 @@ from benchmarks.population import MISLED_S, judge
 from benchmarks.scoring import SCORE_COLUMNS, median_initialization_time, run, score
 from benchmarks.tables import number, table
 from dgorl import DgorlError
-from dgorl.evaluation.records import PairRecord
+from dgorl.tools.evaluation.records import PairRecord
 
 HEADER = ("Recording", *SCORE_COLUMNS, "Initialization (s)", "Teams misled", "Largest wrong error (m)")
 

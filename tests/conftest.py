@@ -68,7 +68,7 @@ def pytest_collection_finish() -> None:
 @pytest.fixture
 def without_replays(monkeypatch: pytest.MonkeyPatch) -> None:
     """Skip the doctor's search for repairs and its test of the initial poses, which take nearly all of its time."""
-    from dgorl.diagnostics.repairs.advice import FitReport  # NumPy must not be loaded before `pytest_configure`.
+    from dgorl.tools.diagnostics.repairs.advice import FitReport  # NumPy must not be loaded before `pytest_configure`.
 
-    monkeypatch.setattr("dgorl.diagnostics.log.try_repairs", lambda *_: FitReport())
-    monkeypatch.setattr("dgorl.diagnostics.log.check_initial_poses", lambda *_: ())
+    monkeypatch.setattr("dgorl.tools.diagnostics.log.try_repairs", lambda *_: FitReport())
+    monkeypatch.setattr("dgorl.tools.diagnostics.log.check_initial_poses", lambda *_: ())

@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 
 from dgorl import Fix, Log, Measurement, Range, Scenario, YawRate, se2, simulate
-from dgorl.evaluation.records import truth_at
 from dgorl.logs.log import in_order
+from dgorl.tools.evaluation.records import truth_at
 
 ROBOT = "r2"
 ONSET_S = 40.0

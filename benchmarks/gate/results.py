@@ -16,10 +16,10 @@ from benchmarks.population import judge
 from benchmarks.scoring import height_score, log_score, run, typical_error
 from dgorl import DgorlError, Fix, Log
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import PairRecord, collect
-from dgorl.evaluation.world_scores import record_world_poses
 from dgorl.io.output_files import atomic_file
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import PairRecord, collect
+from dgorl.tools.evaluation.world_scores import record_world_poses
 
 STORED = Path(__file__).with_name("stored.csv")
 PERIOD_S = 1.0

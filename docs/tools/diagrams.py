@@ -11,8 +11,8 @@ from matplotlib.axes import Axes
 from matplotlib.patches import Circle, Ellipse, Rectangle
 from PIL import Image
 
-from dgorl.plotting.style import GREY, ROBOTS, arrowhead, picture
 from dgorl.se2 import Array
+from dgorl.tools.plotting.style import GREY, ROBOTS, arrowhead, picture
 
 IMAGES = Path(__file__).parents[1] / "images"
 BLUE, ORANGE, PURPLE = ROBOTS[:3]

@@ -13,7 +13,7 @@ from typing import Any
 
 from PIL import Image
 
-from dgorl.evaluation.floor_tables import tabulate_setups
+from dgorl.tools.evaluation.floor_tables import tabulate_setups
 
 DOCS = Path(__file__).parents[1]
 PAGE = DOCS / "guide" / "your-building.md"

@@ -15,8 +15,8 @@ from movie import save
 from PIL import Image
 
 from dgorl import ClosedLoop, Configuration, LoopStep, se2
-from dgorl.plotting.hypotheses import draw_ellipse, draw_hypotheses
-from dgorl.plotting.style import GREY, colors_of, picture
+from dgorl.tools.plotting.hypotheses import draw_ellipse, draw_hypotheses
+from dgorl.tools.plotting.style import GREY, colors_of, picture
 
 FILE = Path(__file__).parents[1] / "images" / "formation.gif"
 HEADING_LINE_M = 0.9

@@ -9,8 +9,8 @@ from diagrams import BLUE, INK, ORANGE, PURPLE, WALL, clear, draw_all, draw_arro
 from matplotlib.axes import Axes
 from matplotlib.patches import Circle, Ellipse, Rectangle
 
-from dgorl.plotting.style import GREY, picture
 from dgorl.se2 import Array
+from dgorl.tools.plotting.style import GREY, picture
 
 
 def draw_keyframes(axes: Axes, times: Array, y: float, color: str) -> None:

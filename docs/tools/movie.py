@@ -21,10 +21,10 @@ from PIL import Image
 
 import dgorl
 from dgorl import Estimate, Log, Range
-from dgorl.evaluation.records import LOCATED
-from dgorl.plotting.hypotheses import draw_ellipse, draw_hypotheses
-from dgorl.plotting.style import GREY, colors_of, has_heading, picture
 from dgorl.se2 import Array, compose, rotation
+from dgorl.tools.evaluation.records import LOCATED
+from dgorl.tools.plotting.hypotheses import draw_ellipse, draw_hypotheses
+from dgorl.tools.plotting.style import GREY, colors_of, has_heading, picture
 
 FILE = Path(__file__).parents[1] / "images" / "found.gif"
 EGO = "A"

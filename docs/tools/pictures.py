@@ -14,9 +14,9 @@ import numpy as np
 from playwright.sync_api import sync_playwright
 
 from dgorl import Configuration, Displacement, Estimate, Localizer, Range
-from dgorl.plotting.live import draw_live
-from dgorl.plotting.style import picture
 from dgorl.se2 import between, compose, exp
+from dgorl.tools.plotting.live import draw_live
+from dgorl.tools.plotting.style import picture
 
 IMAGES = Path(__file__).parents[1] / "images"
 STEP = 0.5

@@ -54,7 +54,6 @@ if TYPE_CHECKING:
     from dgorl.guard.intervention import Intervention, InterventionCause
     from dgorl.live.agent.client import Client
     from dgorl.live.agent.hub import Hub
-    from dgorl.live.fleet.live_loop import run_live
     from dgorl.live.telemetry.written import read_estimate
     from dgorl.localizer import Localizer, Team
     from dgorl.logs.log import Log
@@ -71,7 +70,6 @@ if TYPE_CHECKING:
         Rssi,
         YawRate,
     )
-    from dgorl.plotting.live import Map, draw
     from dgorl.recording import Recording, record
     from dgorl.replay import Replay, Tick, localize
     from dgorl.sensing.kinds import relative_position
@@ -80,7 +78,9 @@ if TYPE_CHECKING:
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
     from dgorl.simulation.troubles import Kidnapping, Outage, PowerLoss, Wheels
-    from dgorl.smoothing.smoother import Smoothed, smooth
+    from dgorl.tools.fleet.live_loop import run_live
+    from dgorl.tools.plotting.live import Map, draw
+    from dgorl.tools.smoothing.smoother import Smoothed, smooth
 
 __version__ = "0.12.0"
 __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python's
@@ -187,7 +187,7 @@ _MODULES = {
     "live.telemetry.written": ("read_estimate",),
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),
-    "plotting.live": ("Map", "draw"),
+    "tools.plotting.live": ("Map", "draw"),
     "recording": ("Recording", "record"),
     "replay": ("Replay", "Tick", "localize"),
     "simulation.closed_loop": ("ClosedLoop", "LoopStep"),
@@ -195,9 +195,9 @@ _MODULES = {
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),
     "simulation.troubles": ("Kidnapping", "Outage", "PowerLoss", "Wheels"),
-    "live.fleet.live_loop": ("run_live",),
+    "tools.fleet.live_loop": ("run_live",),
     "cli.browser": ("watch",),
-    "smoothing.smoother": ("Smoothed", "smooth"),
+    "tools.smoothing.smoother": ("Smoothed", "smooth"),
     "estimator.output.chain": ("chain",),
 }
 _ELSEWHERE = {name: module for module, names in _MODULES.items() for name in names}

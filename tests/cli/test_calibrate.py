@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from dgorl.configuration import Configuration, merge
-from dgorl.plotting.style import ROBOTS
+from dgorl.tools.plotting.style import ROBOTS
 from tests.support.commandline import Dgorl, error_line
 from tests.support.pictures import shows_color
 

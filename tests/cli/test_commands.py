@@ -18,7 +18,7 @@ from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.io.text import as_dict
 from dgorl.logs.formats import read
 from dgorl.measurements import Bearing, Range, Rssi
-from dgorl.plotting.style import ROBOTS
+from dgorl.tools.plotting.style import ROBOTS
 from tests.support.commandline import ENVIRONMENT, INTERRUPTED, Dgorl, Help, command, error_line
 from tests.support.pictures import shows_color
 

@@ -13,13 +13,13 @@ import dgorl
 from dgorl import DgorlError, Range, Scenario, simulate
 from dgorl.cli.commands import convert, radios
 from dgorl.cli.parsing import parse
-from dgorl.evaluation.records import truth_at
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
 from dgorl.logs.writer import write_folder
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.simulation.added_radios import add_radios
 from dgorl.simulation.saving import check_replaceable
+from dgorl.tools.evaluation.records import truth_at
 from tests.support.commandline import Dgorl
 from tests.support.site_maps import map_of
 

@@ -20,12 +20,12 @@ from dgorl.configuration import Correction
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.sensors.models import PARAMETERS
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.evaluation import output
 from dgorl.live.ros2.live_map import read_live_map
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Peer
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.simulation import floors
+from dgorl.tools.evaluation import output
 from tests.docs.pages import GUIDE, ROOT, read_blocks
 
 REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))

@@ -20,7 +20,6 @@ import pytest
 
 import dgorl
 from dgorl.configuration import Configuration, merge, supplied_settings
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.live.gossip.messages import read
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer
@@ -31,6 +30,7 @@ from dgorl.protocol.journal.file import default_journal, state_journal
 from dgorl.protocol.journal.schema import VERSION
 from dgorl.runtime.moved_modules import MOVED
 from dgorl.runtime.pickles import restorable
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.released.record import STOP_S, as_rows, private_key
 from tests.released.record_pickles import UNPICKLABLE, instances, plain
 from tests.support.live.bench import Bench

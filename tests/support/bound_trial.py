@@ -9,13 +9,13 @@ from typing import Any
 import numpy as np
 
 from dgorl import Configuration
-from dgorl.comparison.experiment.bounds import bound
 from dgorl.configuration import merge
-from dgorl.evaluation.metrics import CHI2_95_2DOF, heading_error, nees, position_error, position_nees
-from dgorl.evaluation.records import collect
 from dgorl.replay import known_starts, replay
+from dgorl.research.comparison.experiment.bounds import bound
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF, heading_error, nees, position_error, position_nees
+from dgorl.tools.evaluation.records import collect
 
 FIRST = 10
 """The index of the first simulation step whose error is scored."""

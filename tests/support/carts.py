@@ -11,8 +11,8 @@ import numpy as np
 
 import dgorl
 from dgorl import Bearing, Log, Odometry, Range, se2
-from dgorl.evaluation.metrics import position_error, position_nees
-from dgorl.evaluation.records import PairRecord, collect
+from dgorl.tools.evaluation.metrics import position_error, position_nees
+from dgorl.tools.evaluation.records import PairRecord, collect
 
 Place = tuple[float, float]
 TRIANGLE = {"front": (0.35, 0.0, 0.0), "left": (-0.175, 0.3, 0.0), "right": (-0.175, -0.3, 0.0)}

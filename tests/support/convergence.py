@@ -12,18 +12,18 @@ from dataclasses import dataclass
 import numpy as np
 
 from dgorl import se2
-from dgorl.comparison.experiment.rounds import (
-    KEYFRAMES,
-    LOSS,
-    ring,
-    uncertain_window,
-)
 from dgorl.configuration import Limits
 from dgorl.estimator.optimization.distributed.network import Network
 from dgorl.estimator.optimization.distributed.primal_dual import PrimalDual, Schedule
 from dgorl.estimator.optimization.graph.limits import constraints
 from dgorl.estimator.optimization.lagrangian import solve_constrained
 from dgorl.estimator.optimization.solver import solve
+from dgorl.research.comparison.experiment.rounds import (
+    KEYFRAMES,
+    LOSS,
+    ring,
+    uncertain_window,
+)
 from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

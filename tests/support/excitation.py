@@ -18,8 +18,8 @@ from dgorl.configuration import Motion
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Problem, Scalars
 from dgorl.estimator.store.segments import Trajectory
-from dgorl.evaluation.theory.information import RESAMPLES, Excitation, excited
 from dgorl.measurements import Covariance, Displacement
+from dgorl.research.theory.information import RESAMPLES, Excitation, excited
 from dgorl.se2 import Array
 from dgorl.simulation.scenario import MOVING_SIGMA, START_SIGMA, STATIONARY_SIGMA
 

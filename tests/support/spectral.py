@@ -9,7 +9,7 @@ from __future__ import annotations
 import numpy as np
 
 from dgorl.estimator.optimization.problem import Indices
-from dgorl.evaluation.theory.geometry import EXACT
+from dgorl.research.theory.geometry import EXACT
 from dgorl.se2 import Array
 
 

@@ -18,7 +18,7 @@ from pkgutil import iter_modules
 
 COMMANDS = "dgorl.cli.commands"
 LAZY_MODULES = (
-    "dgorl.plotting.figures",
+    "dgorl.tools.plotting.figures",
     "dgorl.live.agent.process",
     "matplotlib.backends.backend_agg",
     "bokeh.plotting",

@@ -19,9 +19,10 @@ ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
-    estimator permit localizer live.clocks protocol logs recording simulation replay smoothing
-    evaluation calibration comparison live.transport live.gossip live live.telemetry live.agent live.ros2 live.fleet
-    diagnostics plotting comparison.figures cli __main__
+    estimator permit localizer live.clocks protocol logs recording simulation replay
+    live.transport live.gossip live live.telemetry live.agent live.ros2
+    tools.smoothing tools.evaluation tools.calibration tools.fleet tools.diagnostics tools.plotting
+    research cli __main__
 """.split()  # noqa: SIM905
 LAYERS.insert(0, "")
 """Each layer imports only itself and earlier layers. The first holds everything that is not named."""
@@ -34,10 +35,7 @@ ESTIMATOR = """
 
 NOT_IN_AN_AGENT = tuple(
     f"dgorl.{name}"
-    for name in (
-        *("estimator.optimization.distributed", "evaluation", "plotting", "simulation", "diagnostics", "replay"),
-        *("comparison", "logs", "smoothing", "calibration", "live.fleet", "live.ros2"),
-    )
+    for name in ("estimator.optimization.distributed", "logs", "simulation", "replay", "live.ros2", "tools", "research")
 )
 
 
@@ -107,6 +105,14 @@ def test_an_agent_loads_nothing_that_only_other_commands_need() -> None:
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert not [name for name in done.stdout.split() if name.startswith(NOT_IN_AN_AGENT)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", ["agent", "ros2"])
+def test_the_commands_of_a_robot_load_no_tools_and_no_research(command: str) -> None:
+    program = f"import sys; import dgorl.cli.main, dgorl.cli.commands.{command}; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert not [name for name in done.stdout.split() if name.startswith(("dgorl.tools", "dgorl.research"))]
 
 
 @pytest.mark.long

@@ -7,7 +7,7 @@ from itertools import combinations
 import pytest
 
 from dgorl import Configuration
-from dgorl.evaluation.sensors import suggest_settings
+from dgorl.tools.evaluation.sensors import suggest_settings
 
 
 @pytest.mark.parametrize(

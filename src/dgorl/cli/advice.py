@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from dgorl.evaluation.blocked_ranges import BlockedRanges
-from dgorl.evaluation.links import describe_left_out, describe_outlier_links
-from dgorl.evaluation.obstacles import describe_nlos_bias
-from dgorl.evaluation.sensors import CALIBRATE, describe_odometry, describe_unexpected_noise
-from dgorl.evaluation.summary_findings import find_incidents, read_findings
-from dgorl.evaluation.world_scores import has_measured_world
 from dgorl.findings import Finding
 from dgorl.io.yaml_files import yaml_line
+from dgorl.tools.evaluation.blocked_ranges import BlockedRanges
+from dgorl.tools.evaluation.links import describe_left_out, describe_outlier_links
+from dgorl.tools.evaluation.obstacles import describe_nlos_bias
+from dgorl.tools.evaluation.sensors import CALIBRATE, describe_odometry, describe_unexpected_noise
+from dgorl.tools.evaluation.summary_findings import find_incidents, read_findings
+from dgorl.tools.evaluation.world_scores import has_measured_world
 
 POORLY_LOCATED = 0.6
 """A run is poor if it located less than this share of the peers' updates, or of one robot's pairs."""

@@ -16,19 +16,19 @@ from typing import IO, Any
 from dgorl.cli.watch_table import STALLED, describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.outages import outages_in
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
-from dgorl.plotting.page.contents import site_pose
-from dgorl.plotting.page.server import LOOPBACK, served
-from dgorl.plotting.page.site_map import SiteMap
-from dgorl.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
 from dgorl.sensing.faults import FIX
 from dgorl.simulation.closed_loop import LoopStep
+from dgorl.tools.evaluation.outages import outages_in
+from dgorl.tools.plotting.page.contents import site_pose
+from dgorl.tools.plotting.page.server import LOOPBACK, served
+from dgorl.tools.plotting.page.site_map import SiteMap
+from dgorl.tools.plotting.page.snapshot import LATE_AFTER_S, RobotView, snapshot
 
 REFRESH_PERIOD_S = 0.35
 """The time between refreshes. It is shorter than the 0.5 s between the telemetry messages of a robot."""

@@ -9,13 +9,13 @@ from rich import box
 from rich.console import Console
 from rich.table import Table
 
-from dgorl.calibration.fit import Fit
-from dgorl.calibration.settings import interval_text, value_text
 from dgorl.cli.terminal import plain_text
 from dgorl.configuration import Configuration
-from dgorl.evaluation.sensors import NOISE
 from dgorl.runtime.field_docs import field_docstrings
 from dgorl.sensing.kinds import KINDS
+from dgorl.tools.calibration.fit import Fit
+from dgorl.tools.calibration.settings import interval_text, value_text
+from dgorl.tools.evaluation.sensors import NOISE
 
 ROWS = 30
 """The largest number of robots, pairs or data sets that a table lists."""

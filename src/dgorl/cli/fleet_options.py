@@ -17,11 +17,11 @@ from dgorl.cli.parsing import LogPath, Names, Seconds
 from dgorl.configuration import Configuration
 from dgorl.errors import ConfigurationError
 from dgorl.io.text import nearest
-from dgorl.live.fleet.fleet import Event
 from dgorl.live.transport.fault_file import FaultFile, StoredPartition
 from dgorl.live.transport.faults import Topology
 from dgorl.logs.log import Log
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.fleet.fleet import Event
 
 Fraction = Annotated[float, arg(metavar="FRACTION", help_behavior_hint="")]
 

@@ -12,13 +12,13 @@ from rich.table import Table as RichTable
 from dgorl.cli.terminal import plain_text, print_line, show_activity
 from dgorl.configuration import Configuration
 from dgorl.errors import MissingExtraError
-from dgorl.evaluation.floor import FloorAssessment
-from dgorl.evaluation.floor_tables import Table
-from dgorl.evaluation.result_folder import FLOOR_FIGURE
-from dgorl.plotting.floor import plot_floors
-from dgorl.plotting.page.floor import encode_floor
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.floor import FloorAssessment
+from dgorl.tools.evaluation.floor_tables import Table
+from dgorl.tools.evaluation.result_folder import FLOOR_FIGURE
+from dgorl.tools.plotting.floor import plot_floors
+from dgorl.tools.plotting.page.floor import encode_floor
 
 
 def prepare_floor(scenario: Scenario, errors: Console) -> Floor:

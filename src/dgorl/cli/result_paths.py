@@ -6,7 +6,7 @@ from itertools import count
 from pathlib import Path
 
 from dgorl.errors import OutputError
-from dgorl.evaluation.result_folder import log_of
+from dgorl.tools.evaluation.result_folder import log_of
 
 DEFAULT_PARENT = Path("out")
 

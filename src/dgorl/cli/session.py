@@ -12,48 +12,15 @@ from typing import Any
 
 from rich.console import Console
 
-from dgorl.calibration.clear_ranges import find_clear_links, list_world_paths
 from dgorl.cli.advice import POORLY_LOCATED, as_warning
 from dgorl.cli.floor import draw_floor
 from dgorl.cli.progress import show_progress
 from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
-from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import Configuration, merge, site_map_of
-from dgorl.diagnostics.anchors import check_anchors
-from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.log import check_log_quickly
-from dgorl.diagnostics.maps import check_maps
-from dgorl.diagnostics.plausibility import check_plausibility, odometry_by_robot
-from dgorl.diagnostics.repairs.advice import FitReport
-from dgorl.diagnostics.setting_names import check_setting_names
-from dgorl.diagnostics.stray_fixes import check_stray_fixes
-from dgorl.diagnostics.tags import check_tag_settings
 from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.recovery import Failures
-from dgorl.evaluation import output
-from dgorl.evaluation.clear_links import ClearLinks
-from dgorl.evaluation.floor import FloorAssessment, assess_floor
-from dgorl.evaluation.links import count_recorded
-from dgorl.evaluation.metrics import is_wrong, wrong_seconds
-from dgorl.evaluation.outages import describe_misplaced_map
-from dgorl.evaluation.records import Records, collect
-from dgorl.evaluation.result_folder import (
-    FLOOR_FIGURE,
-    REPORT,
-    RESULTS,
-    TRACE_FILES,
-    planned_files,
-    smoothed_files,
-)
-from dgorl.evaluation.sensors import describe_late_ranges, describe_wrong_settings, list_judged_rows
-from dgorl.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
-from dgorl.evaluation.summary_findings import read_findings
-from dgorl.evaluation.suspicions import find_suspicions
-from dgorl.evaluation.tag_links import with_tag_readings
-from dgorl.evaluation.trials import Trial
-from dgorl.evaluation.world_poses import describe_missing_world
 from dgorl.findings import Level
 from dgorl.io import size_limits
 from dgorl.io.output_files import output_folder
@@ -66,13 +33,46 @@ from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.measurements import Fix
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.occupancy.margin import NAV2_RADIUS_M
-from dgorl.plotting.figures import write_figures
-from dgorl.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
-from dgorl.plotting.page.html import write_report
-from dgorl.plotting.page.site_map import draw_site_map
 from dgorl.replay import OURS, Replay, Tick, replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator
 from dgorl.runtime.resources import gc_frozen
-from dgorl.smoothing.smoother import Smoother
+from dgorl.tools.calibration.clear_ranges import find_clear_links, list_world_paths
+from dgorl.tools.diagnostics.anchors import check_anchors
+from dgorl.tools.diagnostics.initial_poses import check_initial_poses
+from dgorl.tools.diagnostics.log import check_log_quickly
+from dgorl.tools.diagnostics.maps import check_maps
+from dgorl.tools.diagnostics.plausibility import check_plausibility, odometry_by_robot
+from dgorl.tools.diagnostics.repairs.advice import FitReport
+from dgorl.tools.diagnostics.setting_names import check_setting_names
+from dgorl.tools.diagnostics.stray_fixes import check_stray_fixes
+from dgorl.tools.diagnostics.tags import check_tag_settings
+from dgorl.tools.evaluation import output
+from dgorl.tools.evaluation.clear_links import ClearLinks
+from dgorl.tools.evaluation.floor import FloorAssessment, assess_floor
+from dgorl.tools.evaluation.links import count_recorded
+from dgorl.tools.evaluation.metrics import is_wrong, wrong_seconds
+from dgorl.tools.evaluation.outages import describe_misplaced_map
+from dgorl.tools.evaluation.records import Records, collect
+from dgorl.tools.evaluation.result_folder import (
+    FLOOR_FIGURE,
+    REPORT,
+    RESULTS,
+    TRACE_FILES,
+    planned_files,
+    smoothed_files,
+)
+from dgorl.tools.evaluation.sensors import describe_late_ranges, describe_wrong_settings, list_judged_rows
+from dgorl.tools.evaluation.smoothed import compare_trajectories, summarize_smoothing, write_trajectories
+from dgorl.tools.evaluation.summary_findings import read_findings
+from dgorl.tools.evaluation.suspicions import find_suspicions
+from dgorl.tools.evaluation.tag_links import with_tag_readings
+from dgorl.tools.evaluation.trials import Trial
+from dgorl.tools.evaluation.world_poses import describe_missing_world
+from dgorl.tools.plotting.figures import write_figures
+from dgorl.tools.plotting.page.contents import UNUSED_SITE_MAP, Losses, has_world_frame
+from dgorl.tools.plotting.page.html import write_report
+from dgorl.tools.plotting.page.site_map import draw_site_map
+from dgorl.tools.smoothing.smoother import Smoother
 
 OFTEN_WRONG = 0.1
 """A run looks for mistakes if it is poorly located, or if ground truth shows more than this share of wrong poses."""

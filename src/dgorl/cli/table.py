@@ -14,10 +14,10 @@ from dgorl.cli.advice import as_sentences, is_explained, list_advice, list_obser
 from dgorl.cli.floor import print_table
 from dgorl.cli.terminal import describe_team, plain_text, print_line
 from dgorl.configuration import tags_in
-from dgorl.evaluation.floor import describe_floor
-from dgorl.evaluation.floor_tables import tabulate_contacts, tabulate_passages, tabulate_setups
-from dgorl.evaluation.world_scores import has_measured_world
 from dgorl.io.text import counted
+from dgorl.tools.evaluation.floor import describe_floor
+from dgorl.tools.evaluation.floor_tables import tabulate_contacts, tabulate_passages, tabulate_setups
+from dgorl.tools.evaluation.world_scores import has_measured_world
 
 LOCATED = ("position", "tracked")
 MAX_ROWS = 12

@@ -11,8 +11,8 @@ from dgorl.io.output_files import output_file
 from dgorl.io.text import printable
 from dgorl.live.telemetry.report import describe_lateness, estimates_of
 from dgorl.live.telemetry.telemetry import Telemetry
-from dgorl.plotting.live import draw_live
-from dgorl.plotting.style import picture
+from dgorl.tools.plotting.live import draw_live
+from dgorl.tools.plotting.style import picture
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -10,12 +10,12 @@ import pytest
 from rich.console import Console
 
 from dgorl.cli.commands import bench
-from dgorl.comparison.bench.baseline import Change, read, write
-from dgorl.comparison.bench.cases import CASES, GRAPHS, TEAMS
-from dgorl.comparison.bench.instructions import UpdateInstructions
-from dgorl.comparison.bench.measure import Outcome, UpdateSummary
-from dgorl.comparison.solvers.reference import Figure
-from dgorl.comparison.solvers.table import SolverSummary
+from dgorl.research.comparison.bench.baseline import Change, read, write
+from dgorl.research.comparison.bench.cases import CASES, GRAPHS, TEAMS
+from dgorl.research.comparison.bench.instructions import UpdateInstructions
+from dgorl.research.comparison.bench.measure import Outcome, UpdateSummary
+from dgorl.research.comparison.solvers.reference import Figure
+from dgorl.research.comparison.solvers.table import SolverSummary
 from tests.support.commandline import ENVIRONMENT, Dgorl, Help, command, error_line
 
 TINY = ("--only", "5x10", "--graphs", 1, "--repeats", 3)

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from dgorl.cli.commands import bench, calibrate, paper
-from dgorl.comparison.bench import baseline
 from dgorl.errors import DgorlError, OutputError, SizeLimitError
+from dgorl.research.comparison.bench import baseline
 
 
 @pytest.fixture

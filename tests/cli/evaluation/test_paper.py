@@ -14,8 +14,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl.comparison.experiment.experiments import Paper
-from dgorl.comparison.experiment.results import read
+from dgorl.research.comparison.experiment.experiments import Paper
+from dgorl.research.comparison.experiment.results import read
 from tests.support.commandline import INTERRUPTED, Dgorl, error_line
 from tests.support.pictures import pixels
 
@@ -49,7 +49,7 @@ PROGRAM = """
 import sys
 from dgorl.cli.commands import paper
 from dgorl.cli.entry import start
-from dgorl.comparison.experiment import rounds
+from dgorl.research.comparison.experiment import rounds
 
 rounds.NETWORKS = ((5, True),)
 if not {with_figures}:

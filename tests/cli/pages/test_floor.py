@@ -15,14 +15,14 @@ from dgorl.cli.anchor_file import format_anchors
 from dgorl.cli.commands import demo, plan, radios
 from dgorl.cli.commands import simulate as simulate_command
 from dgorl.cli.parsing import parse
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.trials import run_trial
 from dgorl.live.team_file import TeamFile
 from dgorl.occupancy.files import MAP_FILE, write_map
-from dgorl.plotting.mounting import LABEL_ROOM_PT, place_labels
 from dgorl.replay import replay
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.floors.team import SteeredTeam
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.trials import run_trial
+from dgorl.tools.plotting.mounting import LABEL_ROOM_PT, place_labels
 from tests.cli.pages.browser import opened
 from tests.support.commandline import Dgorl
 from tests.support.site_maps import map_of

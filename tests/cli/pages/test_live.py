@@ -15,8 +15,8 @@ import pytest
 
 from dgorl.errors import DgorlError
 from dgorl.estimate import PeerEstimate, PeerHypothesis, Status
-from dgorl.plotting.page.server import served
-from dgorl.plotting.page.snapshot import RobotView, snapshot
+from dgorl.tools.plotting.page.server import served
+from dgorl.tools.plotting.page.snapshot import RobotView, snapshot
 from tests.cli.pages.browser import DESKTOP, PHONE, opened
 from tests.support.commandline import INTERRUPTED, command, error_line, killed_afterward
 from tests.support.live.live_team import live_team

@@ -14,17 +14,17 @@ import pytest
 
 from dgorl import Fix, Scenario, WorldCandidate, se2, simulate
 from dgorl.cli.floor_options import FLOOR_TEAM
-from dgorl.diagnostics.incidents import check_incidents
-from dgorl.diagnostics.maps import check_maps
 from dgorl.estimate import Status
-from dgorl.evaluation.records import collect
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
-from dgorl.plotting.page.contents import has_world_frame
-from dgorl.plotting.page.server import served
-from dgorl.plotting.page.site_map import read_site_map
-from dgorl.plotting.page.snapshot import RobotView, snapshot
 from dgorl.replay import replay
+from dgorl.tools.diagnostics.incidents import check_incidents
+from dgorl.tools.diagnostics.maps import check_maps
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.plotting.page.contents import has_world_frame
+from dgorl.tools.plotting.page.server import served
+from dgorl.tools.plotting.page.site_map import read_site_map
+from dgorl.tools.plotting.page.snapshot import RobotView, snapshot
 from tests.cli.pages.browser import opened
 from tests.cli.pages.test_live import peer_at
 from tests.integration.sensors.test_world_position import parked_log

@@ -10,18 +10,18 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration
-from dgorl.comparison.baselines.estimators import choose_estimator, make
-from dgorl.comparison.baselines.unknown import REASON
 from dgorl.configuration import merge
 from dgorl.errors import DgorlError, LogError
 from dgorl.estimate import Status
-from dgorl.evaluation.metrics import figures, position_nees
-from dgorl.evaluation.records import Records, collect
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Range, RelativePose, known_at
 from dgorl.replay import replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator, make
+from dgorl.research.comparison.baselines.unknown import REASON
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.metrics import figures, position_nees
+from dgorl.tools.evaluation.records import Records, collect
 from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long

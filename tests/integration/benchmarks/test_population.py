@@ -10,7 +10,7 @@ from benchmarks import population
 from benchmarks.population import Team, draw_team
 
 from dgorl import Odometry, Scenario, Status, localize, simulate
-from dgorl.evaluation.records import PairRecord, collect
+from dgorl.tools.evaluation.records import PairRecord, collect
 from tests.support.sweeps import slow
 
 

@@ -13,8 +13,8 @@ from benchmarks.scoring import score
 from benchmarks.tables import median_with_interval, read_table, table
 
 from dgorl import DgorlError, Scenario, Status, simulate
-from dgorl.evaluation.records import PairRecord
 from dgorl.logs.writer import write_folder
+from dgorl.tools.evaluation.records import PairRecord
 
 PAGES = results.PAGE, results.PAPER_PAGE, results.FURTHER_PAGE
 

@@ -5,7 +5,7 @@ import pytest
 from benchmarks.situations import describe, sum_up
 
 from dgorl import Status
-from dgorl.evaluation.records import PairRecord
+from dgorl.tools.evaluation.records import PairRecord
 
 
 def pair_at(true_x, estimated_x):

@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.comparison.solvers import compiled, cpp_g2o
-from dgorl.comparison.solvers.comparison import PEERS, compare_solvers
-from dgorl.comparison.solvers.graphs import KEYFRAMES, solver_graphs
-from dgorl.comparison.solvers.table import AGREEMENT, SolverTable
 from dgorl.errors import MissingExtraError
 from dgorl.estimator.optimization import native
+from dgorl.research.comparison.solvers import compiled, cpp_g2o
+from dgorl.research.comparison.solvers.comparison import PEERS, compare_solvers
+from dgorl.research.comparison.solvers.graphs import KEYFRAMES, solver_graphs
+from dgorl.research.comparison.solvers.table import AGREEMENT, SolverTable
 
 pytestmark = pytest.mark.slow
 

@@ -10,15 +10,15 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Odometry, Range, Scenario, _core, se2, simulate
-from dgorl.calibration.learned import fit_estimated
 from dgorl.estimator.optimization.graph.component import single_component
 from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import Records, collect
 from dgorl.logs.log import Log, in_order
 from dgorl.replay import replay
+from dgorl.tools.calibration.learned import fit_estimated
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import Records, collect
 from tests.support.sweeps import slow
 
 pytestmark = pytest.mark.long

@@ -8,13 +8,13 @@ import pytest
 
 import dgorl
 from dgorl import Configuration, Odometry
-from dgorl.calibration.motion import fit_motion
-from dgorl.calibration.settings import settings
 from dgorl.cli.advice import list_advice
 from dgorl.cli.session import _is_poor
 from dgorl.estimate import LearnedParameter, TeamCalibration
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.sensors import as_rows, suggest_settings
+from dgorl.tools.calibration.motion import fit_motion
+from dgorl.tools.calibration.settings import settings
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.sensors import as_rows, suggest_settings
 from tests.support.teams import simulated
 
 

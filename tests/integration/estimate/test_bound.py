@@ -7,9 +7,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl.comparison.experiment.bounds import bound
 from dgorl.measurements import Displacement
 from dgorl.replay import known_starts
+from dgorl.research.comparison.experiment.bounds import bound
 from dgorl.simulation.scenario import Scenario
 from tests.support.bound_trial import trial
 from tests.support.teams import settings, simulated

@@ -16,13 +16,13 @@ from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
-from dgorl.evaluation.output import events_lines
-from dgorl.evaluation.overturned import describe_overturned, find_overturned
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.stalls import find_stalls
-from dgorl.evaluation.suspicions import find_suspicions
 from dgorl.live.agent.decision_log import DecisionLog
 from dgorl.measurements import Movement
+from dgorl.tools.evaluation.output import events_lines
+from dgorl.tools.evaluation.overturned import describe_overturned, find_overturned
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.stalls import find_stalls
+from dgorl.tools.evaluation.suspicions import find_suspicions
 from tests.docs.pages import ROOT
 from tests.support.errands import circles, errand_log
 from tests.support.fixes import adding, circling

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from dgorl import WORLD, Fix, se2
-from dgorl.diagnostics.incidents import check_incidents
 from dgorl.estimator.output.team_frame import step_from
+from dgorl.tools.diagnostics.incidents import check_incidents
 from tests.support.driven import PERIOD, position_error
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest
 from tests.support.fixes import adding, blamed, circling, fixes_of, world_error

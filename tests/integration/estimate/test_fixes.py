@@ -7,8 +7,8 @@ import pytest
 
 from dgorl import Fix, Localizer, MeasurementError, Status, TeamFrameStatus, smooth
 from dgorl.configuration import Configuration
-from dgorl.evaluation.outages import describe_outages
 from dgorl.measurements import known_at
+from dgorl.tools.evaluation.outages import describe_outages
 from tests.support.driven import LOCATED, delayed_estimates, is_accurate
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest, trip
 from tests.support.fixes import RANGED_M, adding, blamed, circling, fixes_of, world_error

@@ -10,16 +10,16 @@ import pytest
 
 import dgorl
 from dgorl import Configuration, ConfigurationError, Height, Range, ReasonCode, Scenario, Status
-from dgorl.calibration.heights import find_jumping
-from dgorl.calibration.learned import fit_estimated
-from dgorl.calibration.recording import fit_recording
-from dgorl.calibration.settings import settings
-from dgorl.diagnostics.heights import check_heights
-from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import collect
 from dgorl.logs.log import in_order
 from dgorl.simulation.recording import record_motion
 from dgorl.simulation.world import move
+from dgorl.tools.calibration.heights import find_jumping
+from dgorl.tools.calibration.learned import fit_estimated
+from dgorl.tools.calibration.recording import fit_recording
+from dgorl.tools.calibration.settings import settings
+from dgorl.tools.diagnostics.heights import check_heights
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import collect
 
 OFFSETS = {"priors": {"height_offset": 1.5}}
 BELIEVED = {"priors": {"height_offset": 0.0}}

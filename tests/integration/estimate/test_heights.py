@@ -9,11 +9,11 @@ import pytest
 
 from dgorl import Configuration, Displacement, Height, Localizer, Range
 from dgorl.estimator.store.heights import HEIGHT_SIGMA, Heights
-from dgorl.evaluation.records import collect
 from dgorl.measurements import START_SIGMA, WORLD, Measurement, RelativePose
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.records import collect
 
 STATIONARY_COVARIANCE = (1e-6, 0.0, 0.0, 1e-6, 0.0, 1e-6)
 STEP_COVARIANCE = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-6)

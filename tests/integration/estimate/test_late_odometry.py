@@ -7,11 +7,11 @@ import pytest
 
 from dgorl import Configuration, Localizer, se2
 from dgorl.configuration import merge
-from dgorl.evaluation.records import LOCATED, truth_at
 from dgorl.measurements import Displacement, Odometry, known_at
 from dgorl.replay import known_starts
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.records import LOCATED, truth_at
 
 
 @pytest.mark.slow

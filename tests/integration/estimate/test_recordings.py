@@ -8,13 +8,13 @@ import pytest
 
 from dgorl import Configuration
 from dgorl.configuration import load, merge
-from dgorl.evaluation.metrics import summarize
-from dgorl.evaluation.records import collect
 from dgorl.logs import formats
 from dgorl.logs.log import Log, select
 from dgorl.logs.truth import read_truth
 from dgorl.measurements import known_at
 from dgorl.replay import replay
+from dgorl.tools.evaluation.metrics import summarize
+from dgorl.tools.evaluation.records import collect
 from tests.support.recordings import ROOT, recording
 
 pytestmark = pytest.mark.long

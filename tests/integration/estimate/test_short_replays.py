@@ -13,10 +13,10 @@ import pytest
 
 import dgorl
 from dgorl import Localizer, Scenario, simulate
-from dgorl.evaluation.metrics import position_error, position_nees
-from dgorl.evaluation.records import collect
 from dgorl.logs.writer import write_folder
 from dgorl.replay import known_starts
+from dgorl.tools.evaluation.metrics import position_error, position_nees
+from dgorl.tools.evaluation.records import collect
 from tests.support.driven import exact_values
 
 WALK = Scenario(robots=3, area=12.0, steps=92, sensors=("range",), odometry_type="differential", parked=2.0)

@@ -15,12 +15,12 @@ import pytest
 import dgorl
 from dgorl import Configuration, Displacement, Estimate, Localizer, Log, Scenario, se2
 from dgorl.cli.main import main
-from dgorl.evaluation.records import LOCATED, truth_at
 from dgorl.live.telemetry.report import peers_of
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.log import in_order
 from dgorl.logs.odometry_timeline import as_displacement
 from dgorl.measurements import Movement, known_at, start_priors
+from dgorl.tools.evaluation.records import LOCATED, truth_at
 from tests.support.live.virtual_team import VirtualTeam
 from tests.support.recordings import recording
 

@@ -13,11 +13,11 @@ import pytest
 import dgorl
 from dgorl import Displacement, Log, Odometry, Range, RelativePose, Scenario, Smoothed, Status, simulate
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.smoothed import summarize_smoothing
 from dgorl.measurements import known_at
 from dgorl.sensing.kinds import robots_of
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.smoothed import summarize_smoothing
 from tests.support.lone_robot import lone_robot
 
 TEAM = Scenario(robots=3, area=15.0, steps=90, sensors=("range",), range_bias=0.05, odometry_noise=0.3, seed=1)

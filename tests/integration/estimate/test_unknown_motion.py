@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 
 from dgorl import Displacement, Localizer, PeerEstimate, Range, ReasonCode, Status, se2
-from dgorl.evaluation.records import LOCATED
 from dgorl.measurements import Measurement, Start, start_priors
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.records import LOCATED
 
 STARTS = {"r1": (0.0, 0.0, 0.0), "r2": (9.0, 1.0, 0.4), "r3": (6.0, -9.0, 0.2)}
 EVENT = 200

@@ -15,10 +15,10 @@ from dgorl.estimator.output.world_candidates import Candidates, prepare_candidat
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.world.monte_carlo.clouds import Candidate
-from dgorl.evaluation.records import collect
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import Verdict, encode_verdict
 from dgorl.replay import replay
+from dgorl.tools.evaluation.records import collect
 from tests.integration.watching.test_details import watch
 from tests.support.live.memory import MemoryTransport
 

@@ -9,9 +9,9 @@ import pytest
 
 from dgorl import Fix, Localizer, MeasurementError, Odometry, Status, TeamFrameStatus, se2, smooth
 from dgorl.errors import Undetermined
-from dgorl.evaluation.outages import describe_outages
 from dgorl.measurements import known_at
 from dgorl.sensing.faults import OPERATOR_POSE
+from dgorl.tools.evaluation.outages import describe_outages
 from tests.support.driven import LOCATED, PERIOD, delayed_estimates
 from tests.support.errands import assert_never_wrong, circles, errand_log, follow, rest
 from tests.support.fixes import RANGED_M, adding, blamed, circling, fixes_of, world_error

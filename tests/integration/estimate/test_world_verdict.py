@@ -14,9 +14,9 @@ from dgorl.estimator.events import EventKind
 from dgorl.estimator.pipeline.trace import Trace, collect_trace
 from dgorl.estimator.tracking.initiation.proposals import Origin
 from dgorl.estimator.tracking.track import Track
-from dgorl.evaluation.records import collect
 from dgorl.logs.writer import write_folder
 from dgorl.sensing.faults import OPERATOR_POSE, SITE_MAP
+from dgorl.tools.evaluation.records import collect
 from tests.docs.pages import ROOT
 from tests.support.driven import PERIOD
 from tests.support.errands import circles, errand_log, follow, rest

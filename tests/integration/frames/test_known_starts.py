@@ -7,10 +7,10 @@ import pytest
 
 from dgorl import Localizer, se2
 from dgorl.configuration import Configuration, merge
-from dgorl.evaluation.records import truth_at
 from dgorl.measurements import known_at
 from dgorl.replay import known_starts
 from dgorl.sensing.kinds import robots_of
+from dgorl.tools.evaluation.records import truth_at
 from tests.support.teams import simulated
 
 

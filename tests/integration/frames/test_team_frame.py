@@ -18,7 +18,6 @@ import dgorl
 from dgorl import Configuration, Localizer, Odometry, Scenario, TeamPose, localize, se2, simulate
 from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.records import truth_at
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, team_pose_of
@@ -30,6 +29,7 @@ from dgorl.protocol.bundles.bundle import Bundle, segment_epoch
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.sensing.kinds import robots_of
+from dgorl.tools.evaluation.records import truth_at
 from tests.support.live.virtual_team import VirtualTeam
 
 Poses = Mapping[str, Mapping[float, TeamPose]]

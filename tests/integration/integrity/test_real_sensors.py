@@ -11,11 +11,11 @@ import pytest
 
 from dgorl import Range, Scenario, simulate
 from dgorl.estimate import TeamCalibration
-from dgorl.evaluation.metrics import position_error, position_nees
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.sensors import as_rows, describe_late_ranges
 from dgorl.logs.log import Log
 from dgorl.replay import replay
+from dgorl.tools.evaluation.metrics import position_error, position_nees
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.sensors import as_rows, describe_late_ranges
 
 pytestmark = pytest.mark.long
 

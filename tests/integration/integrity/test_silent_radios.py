@@ -11,8 +11,6 @@ import pytest
 
 from dgorl import Localizer, Odometry, Range, localize
 from dgorl.cli.watch_table import remarks
-from dgorl.diagnostics.incidents import check_incidents
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.estimator.pipeline import algorithm_3 as pipeline
 from dgorl.live.ros2.messages import status
 from dgorl.live.telemetry.observer import Observer
@@ -21,6 +19,8 @@ from dgorl.logs.journal import read_journal
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.time_span import TimeSpan, crop
 from dgorl.measurements import Start, start_priors
+from dgorl.tools.diagnostics.incidents import check_incidents
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.support.live.lab import Lab
 from tests.support.outages import circling_team, r3_fails
 

@@ -14,17 +14,17 @@ import dgorl
 from dgorl import Localizer, Odometry, Scenario, se2, simulate
 from dgorl.cli.main import main
 from dgorl.cli.watch_table import remarks
-from dgorl.diagnostics.incidents import check_incidents
 from dgorl.estimator.output.prediction import twist_of
-from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import estimates_of
 from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import known_at, start_priors
-from dgorl.plotting.page import snapshot as page
-from dgorl.plotting.page.contents import contents
+from dgorl.tools.diagnostics.incidents import check_incidents
+from dgorl.tools.evaluation.records import collect, truth_at
+from dgorl.tools.plotting.page import snapshot as page
+from dgorl.tools.plotting.page.contents import contents
 from tests.support.driven import LOCATED, exact_values
 from tests.support.live.lab import Lab
 from tests.support.live.memory import MemoryTransport

@@ -10,8 +10,8 @@ from dgorl.estimator.expansion.verification import verify
 from dgorl.estimator.optimization.graph.component import Component, PoseSequence, Step
 from dgorl.estimator.pipeline.steps import verify as verify_step
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.records import collect
 from dgorl.replay import replay
+from dgorl.tools.evaluation.records import collect
 
 NOW = 35.0
 

@@ -16,7 +16,6 @@ from dgorl import Team, se2
 from dgorl.estimator.pipeline import checkpoint_cache as memo
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.records import LOCATED
 from dgorl.live.agent import event_log
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.estimator import LOG_INTERVAL_S, REASON, FailureGuard
@@ -26,6 +25,7 @@ from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.protocol.journal.schema import Kind, read_data_column
 from dgorl.replay import replay
+from dgorl.tools.evaluation.records import LOCATED
 from tests.support.live.lab import Lab, assert_equal_to_centralized
 from tests.support.sweeps import slow
 from tests.support.teams import settings, simulated

@@ -10,11 +10,8 @@ from contextlib import closing
 import numpy as np
 import pytest
 
-from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.errors import DgorlError, LogError
-from dgorl.evaluation import output
-from dgorl.evaluation.records import collect
 from dgorl.live.agent.estimator import create_team
 from dgorl.logs import formats
 from dgorl.logs.convert.targets import TARGETS, write
@@ -28,6 +25,9 @@ from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.protocol.journal.schema import JournalError, create, read_data_column
 from dgorl.replay import Tick, replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator
+from dgorl.tools.evaluation import output
+from dgorl.tools.evaluation.records import collect
 from tests.cli.conftest import dgorl
 from tests.support.commandline import error_line
 from tests.support.live.live_run import EPOCHS, ROSTER, LiveRun, bundles_of, exact_values

@@ -16,8 +16,6 @@ import dgorl
 from dgorl import Configuration, Localizer, Range, Status
 from dgorl.cli.main import main
 from dgorl.configuration import merge
-from dgorl.diagnostics.journal import check_journal
-from dgorl.diagnostics.log import check_log
 from dgorl.estimate import ReasonCode
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.team_file import TeamFile
@@ -26,6 +24,8 @@ from dgorl.live.transport.faults import Faults
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.protocol.journal.recompute import recompute
+from dgorl.tools.diagnostics.journal import check_journal
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.live.virtual_team import VirtualTeam
 from tests.support.wired_team import change, late_gyro, late_odometry, swapped_radios, wired_team, with_mistakes
 

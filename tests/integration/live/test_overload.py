@@ -18,8 +18,6 @@ import pytest
 
 from dgorl import Range, Status, Team
 from dgorl.cli.watch_table import remarks
-from dgorl.diagnostics.journal import check_journal
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.estimator.maneuvers import planner
 from dgorl.estimator.pipeline import checkpoint_cache
 from dgorl.estimator.pipeline.algorithm_3 import advance
@@ -40,6 +38,8 @@ from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.replay import replay
+from dgorl.tools.diagnostics.journal import check_journal
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.support.live.bench import Bench
 from tests.support.live.lab import STEP, Lab
 from tests.support.teams import simulated

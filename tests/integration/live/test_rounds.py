@@ -11,10 +11,10 @@ import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.estimator.optimization.distributed.participants import BeliefParticipant, ConsensusParticipant
-from dgorl.live.fleet.exchanges import exchanges_of
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.live.transport.faults import Faults
 from dgorl.protocol.bundles.keys import generate
+from dgorl.tools.fleet.exchanges import exchanges_of
 from tests.support.live.lab import Lab, centralized_estimates
 from tests.support.teams import settings
 

@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Odometry, Range, _core, se2
-from dgorl.evaluation.metrics import position_nees
-from dgorl.evaluation.records import collect
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Start
 from dgorl.replay import replay
+from dgorl.tools.evaluation.metrics import position_nees
+from dgorl.tools.evaluation.records import collect
 
 pytestmark = pytest.mark.long
 

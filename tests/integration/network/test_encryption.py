@@ -15,7 +15,6 @@ import yaml
 from cryptography import x509
 
 from dgorl.cli.watcher import Watcher, find_key, find_mismatched_robots
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.errors import ConfigurationError
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer
@@ -23,6 +22,7 @@ from dgorl.live.transport.certificates import derive_certificates
 from dgorl.live.transport.network import Network, make_transport
 from dgorl.live.transport.zenoh import NetworkError, ZenohTransport, open_session
 from dgorl.protocol.bundles.keys import KeyFileError, generate, make_key
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.integration.network.test_zenoh import DELIVERY_S, addresses, assert_fully_connected, until
 from tests.support.live.ports import free_port
 

@@ -9,8 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from dgorl.live.fleet.fleet import Fleet
-from dgorl.live.fleet.results import check, reports_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, peers_of
 from dgorl.live.transport.zenoh import BURST, RATE, open_session
@@ -19,6 +17,8 @@ from dgorl.protocol.bundles.keys import load_key
 from dgorl.protocol.journal.recompute import recompute
 from dgorl.protocol.journal.schema import read_data_column
 from dgorl.replay import replay
+from dgorl.tools.fleet.fleet import Fleet
+from dgorl.tools.fleet.results import check, reports_of
 from tests.integration.network.test_zenoh import addresses
 from tests.support.live import certificates
 from tests.support.live.intruder import Intruder

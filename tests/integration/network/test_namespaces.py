@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from dgorl.live.fleet.results import check, reports_of
 from dgorl.protocol.bundles.keys import make_key
 from dgorl.protocol.journal.schema import read_data_column
+from dgorl.tools.fleet.results import check, reports_of
 from tests.support.live.ethernet import Ethernet, missing_requirement
 from tests.support.live.real_team import STARTUP_REJECTIONS, agents, play, prepare, simulated
 

@@ -11,13 +11,13 @@ import pytest
 from dgorl import WORLD, Configuration, Displacement, Localizer, Range, ReasonCode, Status, localize, se2
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.metrics import position_nees
-from dgorl.evaluation.records import collect
 from dgorl.logs.log import Log
-from dgorl.plotting.frames import team_view
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.metrics import position_nees
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.plotting.frames import team_view
 from tests.support.driven import CALIBRATED
 
 SCENARIO = Scenario(robots=2, area=12, beacons=4, sensors=("range", "bearing"), steps=40, comm_range=30, seed=3)

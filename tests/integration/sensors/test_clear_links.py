@@ -9,21 +9,21 @@ import pytest
 
 import dgorl
 from dgorl import Configuration, Fix, Log, Odometry, Range, TeamCalibration, simulate
-from dgorl.calibration.clear_ranges import find_clear_links
-from dgorl.calibration.learned import fit_estimated
-from dgorl.calibration.recording import fit_recording
 from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.cli.main import main
-from dgorl.diagnostics.anchors import check_anchors
-from dgorl.diagnostics.beacons import check_beacons
 from dgorl.estimate import LearnedParameter
-from dgorl.evaluation.clear_links import with_clear_biases
-from dgorl.evaluation.sensors import as_rows, suggest_settings
-from dgorl.evaluation.stalls import list_stalls
 from dgorl.findings import Level
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder
 from dgorl.replay import replay
+from dgorl.tools.calibration.clear_ranges import find_clear_links
+from dgorl.tools.calibration.learned import fit_estimated
+from dgorl.tools.calibration.recording import fit_recording
+from dgorl.tools.diagnostics.anchors import check_anchors
+from dgorl.tools.diagnostics.beacons import check_beacons
+from dgorl.tools.evaluation.clear_links import with_clear_biases
+from dgorl.tools.evaluation.sensors import as_rows, suggest_settings
+from dgorl.tools.evaluation.stalls import list_stalls
 from tests.support.recordings import recording
 from tests.support.site_maps import map_of
 

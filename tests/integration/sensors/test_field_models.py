@@ -22,8 +22,8 @@ from dgorl import (
 )
 from dgorl.cli.commands.demo import WAREHOUSE
 from dgorl.estimator.expansion.guesses import candidate_graphs
-from dgorl.evaluation.metrics import position_nees
-from dgorl.evaluation.records import collect
+from dgorl.tools.evaluation.metrics import position_nees
+from dgorl.tools.evaluation.records import collect
 from tests.integration.motion.test_formations import WEDGE, formation
 
 CONVOY = Scenario(robots=3, steps=300, period=0.2, sensors=("range",), route="convoy", parked=2.0, seed=1)

@@ -13,12 +13,12 @@ import pytest
 import dgorl
 from dgorl import Log, Odometry, Range
 from dgorl.estimator.events import EventKind
-from dgorl.evaluation.obstacles import describe_nlos_bias, find_mapped_links
-from dgorl.evaluation.outages import describe_misplaced_map
-from dgorl.evaluation.records import collect
-from dgorl.evaluation.sensors import as_rows
 from dgorl.logs.log import in_order
 from dgorl.measurements import Start
+from dgorl.tools.evaluation.obstacles import describe_nlos_bias, find_mapped_links
+from dgorl.tools.evaluation.outages import describe_misplaced_map
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.evaluation.sensors import as_rows
 from tests.support.site_maps import map_of
 
 WALLS = (6.9, 0, 7.1, 10), (13.9, 0, 14.1, 10)

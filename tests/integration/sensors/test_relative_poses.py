@@ -6,8 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from dgorl import Configuration, Localizer, RelativePose, Status
-from dgorl.evaluation.metrics import position_nees
-from dgorl.evaluation.records import collect
 from dgorl.logs import formats
 from dgorl.logs.writer import write_folder
 from dgorl.protocol.bundles.bundler import Bundler
@@ -16,6 +14,8 @@ from dgorl.protocol.bundles.wire import open_sealed, seal
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.metrics import position_nees
+from dgorl.tools.evaluation.records import collect
 
 SCENARIO = Scenario(robots=3, area=12, sensors=("pose",), steps=40, comm_range=30, nlos=0.25, seed=2)
 

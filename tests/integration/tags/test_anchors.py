@@ -12,9 +12,9 @@ import pytest
 import dgorl
 from dgorl import WORLD, Configuration, Localizer, Range, ReasonCode, Status
 from dgorl.cli.main import main
-from dgorl.diagnostics.log import check_log
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.size_limits import TAGS
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.bags.team import COUNT, UWB, record, write
 from tests.support.work import count_calls
 

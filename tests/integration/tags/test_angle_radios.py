@@ -12,9 +12,9 @@ import pytest
 import dgorl
 from dgorl import Bearing, Configuration, Localizer, Odometry, Range, ReasonCode, RelativePose, Rssi, Status, se2
 from dgorl.cli.main import main
-from dgorl.diagnostics.log import check_log
 from dgorl.live.agent.sensor_lines import read_line
 from dgorl.logs.writer import write_folder
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.carts import TRIANGLE, cart_log, count_wrong, errors, pursuing, track
 
 CENTER, CORNER = {"radio": (0.0, 0.0, 0.0)}, {"radio": (0.4, 0.5, 0.0)}

@@ -14,10 +14,8 @@ import pytest
 
 import dgorl
 from dgorl import Configuration, ReasonCode, se2
-from dgorl.calibration.antennas import fit_antenna_offsets
 from dgorl.cli.main import main
 from dgorl.cli.reading import read as read_for_command
-from dgorl.diagnostics.log import check_log
 from dgorl.errors import ConfigurationError
 from dgorl.geometry.polar import Polar
 from dgorl.live.ros2.decoding import MessageTypes
@@ -27,6 +25,8 @@ from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.bags.antennas import with_configured_antennas
 from dgorl.logs.writer import write_folder
+from dgorl.tools.calibration.antennas import fit_antenna_offsets
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.bags.recorder import message, store
 from tests.support.bags.team import COUNT, UWB, odometry, record, write
 from tests.support.carts import TRIANGLE, cart_log, circling, errors, pursuing, track

@@ -13,7 +13,6 @@ import pytest
 import dgorl
 from dgorl import WORLD, Height, Range, Status
 from dgorl.cli.watch_table import tables
-from dgorl.diagnostics.journal import check_journal
 from dgorl.errors import ConfigurationError
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
@@ -23,6 +22,7 @@ from dgorl.protocol.bundles.bundle import Bundle
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import UNSIGNED
 from dgorl.protocol.bundles.wire import open_sealed, seal
+from dgorl.tools.diagnostics.journal import check_journal
 from tests.support.live.bench import Bench
 
 ANCHORS = {"a1": [0.0, 0.0, 2.4], "a2": [9.0, 0.0, 2.4], "a3": [9.0, 7.0, 2.4], "a4": [0.0, 7.0, 2.4]}

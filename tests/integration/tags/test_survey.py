@@ -13,9 +13,9 @@ import dgorl
 from dgorl import WORLD, Bearing, Configuration, Localizer, Odometry, Range, Ranging, ReasonCode, Status
 from dgorl.cli.main import main
 from dgorl.configuration import merge
-from dgorl.diagnostics.anchors import check_anchors
 from dgorl.findings import Level
 from dgorl.logs.log import Log
+from dgorl.tools.diagnostics.anchors import check_anchors
 
 SITE = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 1.0, 2.4), "a3": (10.0, 9.0, 2.0), "a4": (-1.0, 6.0, 2.4)}
 RECTANGLE = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 0.0, 2.4), "a3": (12.0, 8.0, 2.4), "a4": (0.0, 8.0, 2.4)}

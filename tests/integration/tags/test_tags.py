@@ -28,8 +28,6 @@ from dgorl import (
 )
 from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError, LogError
-from dgorl.evaluation.metrics import is_wrong, position_error, position_nees
-from dgorl.evaluation.records import collect, truth_at
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import estimates_of, peers_of
 from dgorl.live.transport.faults import Faults
@@ -37,6 +35,8 @@ from dgorl.logs.writer import write_folder
 from dgorl.measurements import Movement, Start, known_at, start_priors
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.people import body_bias
+from dgorl.tools.evaluation.metrics import is_wrong, position_error, position_nees
+from dgorl.tools.evaluation.records import collect, truth_at
 from tests.support.bags.team import COUNT, UWB, odometry, record, write
 from tests.support.live.virtual_team import VirtualTeam
 

@@ -7,12 +7,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl.evaluation.metrics import position_error, position_nees
-from dgorl.evaluation.records import PairRecord, collect
 from dgorl.localizer import Team
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Start, start_priors
 from dgorl.replay import replay
+from dgorl.tools.evaluation.metrics import position_error, position_nees
+from dgorl.tools.evaluation.records import PairRecord, collect
 from tests.support.driven import PERIOD, log_of, walks
 from tests.support.sweeps import slow
 

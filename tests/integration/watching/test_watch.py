@@ -10,12 +10,12 @@ import pytest
 from rich.console import Console
 
 from dgorl.cli.watch_table import tables
-from dgorl.diagnostics.team import Heard, diagnosis, probe_endpoint
 from dgorl.findings import Level
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.transport.faults import Faults
 from dgorl.live.transport.network import Network
 from dgorl.protocol.bundles.keys import UNSIGNED
+from dgorl.tools.diagnostics.team import Heard, diagnosis, probe_endpoint
 from tests.support.live.memory import MemoryTransport
 from tests.support.live.watched_team import ROBOTS, WatchedTeam, started
 

@@ -10,11 +10,11 @@ import numpy as np
 
 from dgorl import Configuration, se2
 from dgorl.configuration import merge
-from dgorl.evaluation.metrics import CHI2_95_2DOF
-from dgorl.evaluation.records import LOCATED, truth_at
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.log import Log
 from dgorl.protocol.journal.schema import read_data_column
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF
+from dgorl.tools.evaluation.records import LOCATED, truth_at
 from tests.support.live.virtual_team import VirtualTeam
 
 WARMUP_S = 5.0

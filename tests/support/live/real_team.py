@@ -10,11 +10,11 @@ from pathlib import Path
 import yaml
 
 from dgorl.configuration import Configuration, merge
-from dgorl.live.fleet import fleet as fleets
-from dgorl.live.fleet.agent_process import AgentProcess
-from dgorl.live.fleet.fleet import Fleet
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.fleet import fleet as fleets
+from dgorl.tools.fleet.agent_process import AgentProcess
+from dgorl.tools.fleet.fleet import Fleet
 
 STARTUP_REJECTIONS = frozenset({"epoch not live"})
 """Rejections that are normal at startup, when a robot relays bundles before its peers have accepted its epoch."""

@@ -6,7 +6,6 @@ from dataclasses import replace
 from math import inf
 from pathlib import Path
 
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.findings import Finding, Level
 from dgorl.live.agent.agent import Agent
 from dgorl.live.team_file import TeamFile
@@ -18,6 +17,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Odometry
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.journal.journal import Journal
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.support.live.memory import Air, MemoryTransport
 from tests.support.teams import settings
 

@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.comparison.baselines.beliefs import Belief, advance, initial_belief
-from dgorl.comparison.baselines.linearization import MeasurementBatch, linearize
-from dgorl.comparison.baselines.navigation import altimeter_update
 from dgorl.configuration import Configuration, Radio
 from dgorl.estimator.optimization.problem import Loss
 from dgorl.estimator.store.segments import Segment
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.logs.elevation import Altitude, Terrain
 from dgorl.measurements import Displacement
+from dgorl.research.comparison.baselines.beliefs import Belief, advance, initial_belief
+from dgorl.research.comparison.baselines.linearization import MeasurementBatch, linearize
+from dgorl.research.comparison.baselines.navigation import altimeter_update
 from dgorl.se2 import Array
 
 RADIO = Radio()

@@ -12,8 +12,6 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.comparison.baselines.fixed_lag import FixedLagTeam, SmootherState
-from dgorl.comparison.baselines.fixed_lag_factors import tangent
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Status
@@ -23,6 +21,8 @@ from dgorl.localizer import Team, TeamNow
 from dgorl.logs.log import Log
 from dgorl.measurements import WORLD, Displacement, Measurement, Range, RelativePose, known_at
 from dgorl.replay import known_starts
+from dgorl.research.comparison.baselines.fixed_lag import FixedLagTeam, SmootherState
+from dgorl.research.comparison.baselines.fixed_lag_factors import tangent
 from dgorl.se2 import Array
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

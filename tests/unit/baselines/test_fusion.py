@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from dgorl.comparison.baselines.fusion import Objective, bound, fuse, optimal_weights
-from dgorl.comparison.baselines.views import tightest
+from dgorl.research.comparison.baselines.fusion import Objective, bound, fuse, optimal_weights
+from dgorl.research.comparison.baselines.views import tightest
 from dgorl.se2 import Array
 
 JOINTS = 2000

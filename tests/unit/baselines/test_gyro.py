@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from dgorl import Scenario, simulate
-from dgorl.calibration.motion import fit_motion
-from dgorl.comparison.baselines.estimators import choose_estimator
-from dgorl.comparison.baselines.gyro import TeamGyroFusion
-from dgorl.evaluation.metrics import figures
-from dgorl.evaluation.records import collect
 from dgorl.replay import replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator
+from dgorl.tools.calibration.gyro_fusion import TeamGyroFusion
+from dgorl.tools.calibration.motion import fit_motion
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import collect
 
 SKID = Scenario(robots=2, steps=60, area=20.0, sensors=("range",), route="warehouse", parked=3.0,
                 odometry_type="skid_steer")  # fmt: skip

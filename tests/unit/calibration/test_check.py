@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from dgorl import Range, Scenario, simulate
-from dgorl.calibration.check import ReplayCheck, Scores, Verdict, check_by_replay, describe_check
+from dgorl.tools.calibration.check import ReplayCheck, Scores, Verdict, check_by_replay, describe_check
 
 
 @pytest.mark.parametrize(

@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 from scipy.stats import chi2, linregress, t
 
-from dgorl.calibration.path_loss import fit_table, least_squares
-from dgorl.calibration.radios import find_outlier_radios
-from dgorl.calibration.sources import calibrate
-from dgorl.calibration.table import Table, read_table
 from dgorl.errors import LogError
+from dgorl.tools.calibration.path_loss import fit_table, least_squares
+from dgorl.tools.calibration.radios import find_outlier_radios
+from dgorl.tools.calibration.sources import calibrate
+from dgorl.tools.calibration.table import Table, read_table
 from tests.support.recordings import recording
 
 

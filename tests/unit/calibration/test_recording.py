@@ -8,16 +8,16 @@ import numpy as np
 import pytest
 
 from dgorl import Odometry, Scenario, simulate
-from dgorl.calibration.blocked_links import find_blocked
-from dgorl.calibration.comparison import compare
-from dgorl.calibration.recording import fit_recording
-from dgorl.calibration.sensors import fit_ranges, fit_rssi
-from dgorl.calibration.settings import settings
 from dgorl.configuration import Motion
 from dgorl.errors import LogError
 from dgorl.measurements import Bearing, Range, Rssi
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.simulation.links import range_bias
+from dgorl.tools.calibration.blocked_links import find_blocked
+from dgorl.tools.calibration.comparison import compare
+from dgorl.tools.calibration.recording import fit_recording
+from dgorl.tools.calibration.sensors import fit_ranges, fit_rssi
+from dgorl.tools.calibration.settings import settings
 from tests.support.drives import ODOMETRY_MODEL, odometry_log
 from tests.support.teams import simulated
 

@@ -7,7 +7,7 @@ import pytest
 from scipy.optimize import nnls
 from scipy.stats import t
 
-from dgorl.calibration.statistics import jackknife, nonnegative, observable_coefficients, robust, spread, student
+from dgorl.tools.calibration.statistics import jackknife, nonnegative, observable_coefficients, robust, spread, student
 
 
 @pytest.mark.parametrize("dof", [4, 8, 19, 1000])

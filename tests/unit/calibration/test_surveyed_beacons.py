@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 import pytest
 
-from dgorl.calibration.recording import fit_recording
 from dgorl.errors import LogError
 from dgorl.logs.log import Log
 from dgorl.measurements import Range
+from dgorl.tools.calibration.recording import fit_recording
 
 ANCHORS = {"a1": (0.0, 0.0, 2.4), "a2": (12.0, 0.0, 2.4), "a3": (12.0, 9.0, 2.4), "a4": (0.0, 9.0, 2.4)}
 SCALE, OFFSET = 1.02, -0.3

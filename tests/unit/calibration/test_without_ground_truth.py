@@ -8,8 +8,6 @@ import numpy as np
 import pytest
 import yaml
 
-from dgorl.calibration.learned import _team_settings, fit_estimated
-from dgorl.calibration.settings import settings, yaml_lines
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.estimate import LearnedParameter, TeamCalibration
@@ -17,6 +15,8 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Odometry, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.calibration.learned import _team_settings, fit_estimated
+from dgorl.tools.calibration.settings import settings, yaml_lines
 
 BIAS_M = 0.3
 """The range bias, in meters."""

@@ -10,7 +10,7 @@ from rich.console import Console
 
 from dgorl.cli import table, watch_table
 from dgorl.cli.commands import paper
-from dgorl.comparison.experiment.claims import Claim
+from dgorl.research.comparison.experiment.claims import Claim
 
 NAMES = "turtlebot-alpha-1", "turtlebot-bravo-2"
 REASON = "position 1σ 1.71 m exceeds 1.00 m: its bearing from turtlebot-alpha-1 with its heading not known well enough"

@@ -8,21 +8,25 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl.comparison.bench import baseline, ticks
-from dgorl.comparison.bench.baseline import COMMITTED, INSTRUCTIONS, Figures, changes, read, write
-from dgorl.comparison.bench.cases import CASES, GRAPHS
-from dgorl.comparison.bench.instructions import UpdateInstructions, count_instructions, count_update_instructions
-from dgorl.comparison.bench.measure import Effort, measure, measure_instructions
-from dgorl.comparison.solvers.graphs import Shape, solver_graphs, team_graphs
-from dgorl.comparison.solvers.reference import Figure
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Problem
-from dgorl.evaluation.records import collect
 from dgorl.replay import replay
+from dgorl.research.comparison.bench import baseline, ticks
+from dgorl.research.comparison.bench.baseline import COMMITTED, INSTRUCTIONS, Figures, changes, read, write
+from dgorl.research.comparison.bench.cases import CASES, GRAPHS
+from dgorl.research.comparison.bench.instructions import (
+    UpdateInstructions,
+    count_instructions,
+    count_update_instructions,
+)
+from dgorl.research.comparison.bench.measure import Effort, measure, measure_instructions
+from dgorl.research.comparison.solvers.graphs import Shape, solver_graphs, team_graphs
+from dgorl.research.comparison.solvers.reference import Figure
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.records import collect
 from tests.support.work import CpuClock
 
 
@@ -86,7 +90,7 @@ def test_the_committed_baseline_has_every_case() -> None:
 @pytest.mark.parametrize(("ratio", "worse"), [(1.1, False), (1.2, True)])
 def test_the_instructions_of_updates_are_gated(monkeypatch: pytest.MonkeyPatch, ratio: float, worse: bool) -> None:
     stored = read(COMMITTED)[f"{INSTRUCTIONS}tick-5-range"]["0"].value
-    module, counted = "dgorl.comparison.bench.measure", UpdateInstructions(1.0, 1.0, ratio * stored)
+    module, counted = "dgorl.research.comparison.bench.measure", UpdateInstructions(1.0, 1.0, ratio * stored)
     monkeypatch.setattr(f"{module}.count_instructions", lambda _: [])
     monkeypatch.setattr(f"{module}.count_update_instructions", lambda _: counted)
     (change,) = changes(read(COMMITTED), measure_instructions((("tick-5-range",), Effort(1, 0, ()))).figures)

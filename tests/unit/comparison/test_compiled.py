@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from dgorl.comparison.solvers.compiled import _compile
 from dgorl.errors import MissingExtraError
+from dgorl.research.comparison.solvers.compiled import _compile
 from tests.support.commandline import is_alive, wait_for
 
 COMPILER = ("sh", "-c", "sleep 100 & echo $$ $! > pids.new; mv pids.new pids; wait")
 """A fake compiler that starts a child process, as real compilers do."""
-PREAMBLE = f"from dgorl.comparison.solvers.compiled import _compile; from pathlib import Path; {COMPILER=}"
+PREAMBLE = f"from dgorl.research.comparison.solvers.compiled import _compile; from pathlib import Path; {COMPILER=}"
 MAIN = "_compile(COMPILER, Path('out.so'))"
 THREAD = "import threading, sys; threading.Thread(target=lambda: {}, daemon=True).start(); sys.stdin.read()"
 

@@ -12,25 +12,25 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration
-from dgorl.comparison.experiment import answers, experiments, results
-from dgorl.comparison.experiment.claims import Claim, TrialRows
-from dgorl.comparison.experiment.claims import compare as kept_limit
-from dgorl.comparison.experiment.experiments import Paper, combine, compute
-from dgorl.comparison.experiment.one_robot import Cost, cost, processes
-from dgorl.comparison.experiment.report import markdown
-from dgorl.comparison.experiment.results import FinishedTrials, read, write
-from dgorl.comparison.experiment.trials import Columns, Outcome, Trial, align, run, stacked
-from dgorl.comparison.experiment.workers import on_processes
-from dgorl.comparison.figures.paper import write_paper_figures
-from dgorl.comparison.figures.sweeps import plot_sweeps
 from dgorl.configuration import merge
-from dgorl.evaluation.records import collect
 from dgorl.io.output_files import atomic_file
 from dgorl.replay import replay
+from dgorl.research.comparison.experiment import answers, experiments, results
+from dgorl.research.comparison.experiment.claims import Claim, TrialRows
+from dgorl.research.comparison.experiment.claims import compare as kept_limit
+from dgorl.research.comparison.experiment.experiments import Paper, combine, compute
+from dgorl.research.comparison.experiment.one_robot import Cost, cost, processes
+from dgorl.research.comparison.experiment.report import markdown
+from dgorl.research.comparison.experiment.results import FinishedTrials, read, write
+from dgorl.research.comparison.experiment.trials import Columns, Outcome, Trial, align, run, stacked
+from dgorl.research.comparison.experiment.workers import on_processes
+from dgorl.research.comparison.figures.paper import write_paper_figures
+from dgorl.research.comparison.figures.sweeps import plot_sweeps
 from dgorl.runtime.resources import Stopwatch, stage
 from dgorl.se2 import transform
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.records import collect
 from tests.support.pictures import pixels
 from tests.support.reseeding import is_reseeded
 from tests.support.work import CpuClock

@@ -7,9 +7,18 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl.comparison.experiment.results import FinishedTrials
-from dgorl.comparison.experiment.rounds import ROUNDS, Curve, GossipTeam, Setting, measure, measure_all, ring, settings
-from dgorl.comparison.figures.rounds import METHODS, plot_rounds
+from dgorl.research.comparison.experiment.results import FinishedTrials
+from dgorl.research.comparison.experiment.rounds import (
+    ROUNDS,
+    Curve,
+    GossipTeam,
+    Setting,
+    measure,
+    measure_all,
+    ring,
+    settings,
+)
+from dgorl.research.comparison.figures.rounds import METHODS, plot_rounds
 from tests.support.pictures import shows_color
 
 
@@ -51,7 +60,7 @@ def test_convergence_requires_the_gap_to_stay_small() -> None:
 
 
 def test_lossless_gossip_takes_as_many_rounds_as_the_diameter_of_the_ring() -> None:
-    from dgorl.comparison.experiment import rounds
+    from dgorl.research.comparison.experiment import rounds
 
     log, links = rounds._simulate_network(Setting(5, True, "gossip", 0))
     window = rounds.uncertain_window(log, 0)
@@ -69,9 +78,9 @@ def test_curves_are_cached_and_plotted(
     tmp_path: Path, curves: list[tuple[Setting, Curve]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     known = dict(curves)
-    monkeypatch.setattr("dgorl.comparison.experiment.rounds.settings", lambda trials, seed: list(known))
+    monkeypatch.setattr("dgorl.research.comparison.experiment.rounds.settings", lambda trials, seed: list(known))
     monkeypatch.setattr(
-        "dgorl.comparison.experiment.rounds.on_processes",
+        "dgorl.research.comparison.experiment.rounds.on_processes",
         lambda run, requested, workers: [(s, known[s]) for s in requested],
     )
     cache = FinishedTrials(tmp_path / "parts")

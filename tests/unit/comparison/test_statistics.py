@@ -5,11 +5,11 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from dgorl.comparison.experiment import answers
-from dgorl.comparison.experiment.claims import TrialRows
-from dgorl.comparison.experiment.statistics import bootstrap, ratio, root_ratio
-from dgorl.comparison.experiment.trials import Columns
-from dgorl.evaluation.metrics import nees_band
+from dgorl.research.comparison.experiment import answers
+from dgorl.research.comparison.experiment.claims import TrialRows
+from dgorl.research.comparison.experiment.statistics import bootstrap, ratio, root_ratio
+from dgorl.research.comparison.experiment.trials import Columns
+from dgorl.tools.evaluation.metrics import nees_band
 
 
 def test_bootstrap_intervals_resample_whole_trials() -> None:

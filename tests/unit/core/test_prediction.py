@@ -12,8 +12,8 @@ import pytest
 from dgorl import Odometry, _core, se2
 from dgorl.configuration import Motion
 from dgorl.estimator.store.segments import Trajectory, motion_values
-from dgorl.evaluation.metrics import CHI2_95_2DOF
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF
 
 EXACT = Motion(
     heading_per_second=0.0, heading_per_radian=0.0, heading_per_metre=0.0,

@@ -10,14 +10,14 @@ import numpy as np
 import pytest
 
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.beacons import Positions, _mirrored, check_beacons, coincident_beacons
-from dgorl.diagnostics.log import check_log
 from dgorl.findings import Level
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.diagnostics.beacons import Positions, _mirrored, check_beacons, coincident_beacons
+from dgorl.tools.diagnostics.log import check_log
 
 
 class Hall(Scenario):

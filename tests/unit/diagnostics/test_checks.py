@@ -10,9 +10,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from dgorl.diagnostics import installation
-from dgorl.diagnostics.journal import check_journal
-from dgorl.diagnostics.log import check_log
 from dgorl.findings import Finding, Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log
@@ -22,6 +19,9 @@ from dgorl.protocol.bundles.bundler import Bundler
 from dgorl.protocol.bundles.keys import UNSIGNED, Roster
 from dgorl.protocol.bundles.wire import seal
 from dgorl.protocol.journal.journal import Journal
+from dgorl.tools.diagnostics import installation
+from dgorl.tools.diagnostics.journal import check_journal
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.driven import log_of
 from tests.support.wired_team import wired_team, with_mistakes
 
@@ -291,7 +291,7 @@ class TestJournal:
 
     def test_a_full_disk(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.written(tmp_path / "r1.journal").close()
-        monkeypatch.setattr("dgorl.diagnostics.journal.MIN_FREE_BYTES", 2**80)
+        monkeypatch.setattr("dgorl.tools.diagnostics.journal.MIN_FREE_BYTES", 2**80)
         assert "MiB are left on its disk" in texts(check_journal(tmp_path / "r1.journal"), Level.PROBLEM)[0]
 
 

@@ -9,13 +9,13 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Range, Scenario, YawRate, simulate
-from dgorl.diagnostics.repairs.advice import FitReport, try_repairs
-from dgorl.diagnostics.repairs.candidates import list_repairs, raised_antenna
-from dgorl.diagnostics.repairs.excerpts import choose_windows
-from dgorl.diagnostics.repairs.proof import Proof, prove_by_replay
-from dgorl.diagnostics.repairs.search import Search
-from dgorl.diagnostics.repairs.streams import Change, Streams
 from dgorl.logs.log import Log, in_order
+from dgorl.tools.diagnostics.repairs.advice import FitReport, try_repairs
+from dgorl.tools.diagnostics.repairs.candidates import list_repairs, raised_antenna
+from dgorl.tools.diagnostics.repairs.excerpts import choose_windows
+from dgorl.tools.diagnostics.repairs.proof import Proof, prove_by_replay
+from dgorl.tools.diagnostics.repairs.search import Search
+from dgorl.tools.diagnostics.repairs.streams import Change, Streams
 from tests.support.wired_team import change, scaled_speed, wired_team, with_mistakes
 
 CORNERS = {"a1": (-1.0, -5.0), "a2": (11.0, -5.0), "a3": (11.0, 5.0), "a4": (-1.0, 5.0)}

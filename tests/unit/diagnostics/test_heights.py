@@ -6,12 +6,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.heights import check_heights
 from dgorl.logs.elevation import Altitude
 from dgorl.logs.log import Log
 from dgorl.measurements import Height, Measurement, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.diagnostics.heights import check_heights
 
 PLANAR = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
 FLYING = replace(PLANAR, drones=3)

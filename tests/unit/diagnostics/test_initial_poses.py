@@ -11,11 +11,11 @@ import pytest
 
 from dgorl import Scenario, simulate
 from dgorl.cli.main import main
-from dgorl.diagnostics.initial_poses import check_initial_poses
-from dgorl.diagnostics.log import check_log
 from dgorl.findings import Finding, Level
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Height, Measurement, Odometry, Range, Start
+from dgorl.tools.diagnostics.initial_poses import check_initial_poses
+from dgorl.tools.diagnostics.log import check_log
 
 POSES = {"r1": (0.0, 0.0, 0.0), "r2": (-3.0, 0.0, 0.0), "r3": (-7.0, 0.0, 0.0)}
 PAIRS = ("r1", "r2"), ("r1", "r3"), ("r2", "r3")

@@ -9,13 +9,13 @@ import pytest
 
 from dgorl import Localizer
 from dgorl.cli.main import main
-from dgorl.diagnostics.log import check_log
-from dgorl.diagnostics.setting_names import check_setting_names
-from dgorl.diagnostics.team import Heard, diagnosis
 from dgorl.findings import Level
 from dgorl.live.telemetry.observer import Observer
 from dgorl.logs import formats
 from dgorl.logs.names import similar_name
+from dgorl.tools.diagnostics.log import check_log
+from dgorl.tools.diagnostics.setting_names import check_setting_names
+from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.support.live.bench import Bench
 
 

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from dgorl.cli.main import main
-from dgorl.diagnostics.log import check_log
 from dgorl.findings import Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
@@ -17,6 +16,7 @@ from dgorl.logs.writer import write_folder
 from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi, known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.diagnostics.log import check_log
 from tests.support.recordings import recording
 
 TEAM = Scenario(robots=3, area=12.0, sensors=("range",), steps=180, odometry_noise=0.1, seed=3)

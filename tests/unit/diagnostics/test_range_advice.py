@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from dgorl.configuration import Configuration
-from dgorl.diagnostics.log import check_log
-from dgorl.diagnostics.repairs.advice import try_repairs
-from dgorl.diagnostics.repairs.search import Search
-from dgorl.evaluation.blocked_ranges import count_blocked
-from dgorl.evaluation.records import collect
 from dgorl.measurements import Range
 from dgorl.replay import replay
+from dgorl.tools.diagnostics.log import check_log
+from dgorl.tools.diagnostics.repairs.advice import try_repairs
+from dgorl.tools.diagnostics.repairs.search import Search
+from dgorl.tools.evaluation.blocked_ranges import count_blocked
+from dgorl.tools.evaluation.records import collect
 from tests.support.wired_team import wired_team
 
 

@@ -14,16 +14,6 @@ import pytest
 from dgorl import Configuration, Displacement, Odometry, Range, Scenario, YawRate, simulate
 from dgorl.cli.main import main
 from dgorl.configuration import Correction, merge
-from dgorl.diagnostics.incidents import check_incidents
-from dgorl.diagnostics.log import check_log, check_log_quickly
-from dgorl.diagnostics.repairs import clues, proof, search
-from dgorl.diagnostics.repairs.advice import try_repairs
-from dgorl.diagnostics.repairs.candidates import Repair, When, list_repairs
-from dgorl.diagnostics.repairs.excerpts import choose_windows
-from dgorl.diagnostics.repairs.geometry import find_wrong_starts
-from dgorl.diagnostics.repairs.judge import Fit, Grade, fit_window, overall_grade
-from dgorl.diagnostics.repairs.streams import Change, Streams, settings_for
-from dgorl.diagnostics.repairs.team_clock import on_one_clock
 from dgorl.findings import Level
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
@@ -31,6 +21,16 @@ from dgorl.logs.writer import write_folder
 from dgorl.measurements import ClockReading, Start, known_at
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.trajectory import dead_reckon
+from dgorl.tools.diagnostics.incidents import check_incidents
+from dgorl.tools.diagnostics.log import check_log, check_log_quickly
+from dgorl.tools.diagnostics.repairs import clues, proof, search
+from dgorl.tools.diagnostics.repairs.advice import try_repairs
+from dgorl.tools.diagnostics.repairs.candidates import Repair, When, list_repairs
+from dgorl.tools.diagnostics.repairs.excerpts import choose_windows
+from dgorl.tools.diagnostics.repairs.geometry import find_wrong_starts
+from dgorl.tools.diagnostics.repairs.judge import Fit, Grade, fit_window, overall_grade
+from dgorl.tools.diagnostics.repairs.streams import Change, Streams, settings_for
+from dgorl.tools.diagnostics.repairs.team_clock import on_one_clock
 from tests.support.sweeps import slow
 from tests.support.wired_team import (
     Mistake,

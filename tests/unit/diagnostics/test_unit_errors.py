@@ -13,15 +13,15 @@ import pytest
 import yaml
 
 from dgorl.configuration import Configuration, merge
-from dgorl.diagnostics.log import check_log
-from dgorl.evaluation.metrics import position_error
-from dgorl.evaluation.records import collect
 from dgorl.findings import Level
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.diagnostics.log import check_log
+from dgorl.tools.evaluation.metrics import position_error
+from dgorl.tools.evaluation.records import collect
 
 Change = Callable[[Any], Measurement]
 

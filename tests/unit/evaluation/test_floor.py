@@ -7,9 +7,9 @@ import pytest
 
 from dgorl import Fix
 from dgorl.estimate import TeamPose
-from dgorl.evaluation.floor import assess_floor, describe_floor
-from dgorl.evaluation.records import Records
-from dgorl.plotting.floor import COLORS, paint_levels
+from dgorl.tools.evaluation.floor import assess_floor, describe_floor
+from dgorl.tools.evaluation.records import Records
+from dgorl.tools.plotting.floor import COLORS, paint_levels
 from tests.support.site_maps import map_of
 
 SITE = map_of((12, 0, 12.1, 4.5), (12, 5.5, 12.1, 10))

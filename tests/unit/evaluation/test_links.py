@@ -13,15 +13,15 @@ from dgorl import Configuration
 from dgorl.cli.main import main
 from dgorl.configuration import merge
 from dgorl.estimate import Edge, LinkState
-from dgorl.evaluation.blocked_ranges import BlockedRanges, count_blocked
-from dgorl.evaluation.links import describe_left_out, describe_outlier_links, links
-from dgorl.evaluation.output import links_lines
-from dgorl.evaluation.records import collect
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Odometry, Range, Start
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.blocked_ranges import BlockedRanges, count_blocked
+from dgorl.tools.evaluation.links import describe_left_out, describe_outlier_links, links
+from dgorl.tools.evaluation.output import links_lines
+from dgorl.tools.evaluation.records import collect
 
 
 def edges(errors: np.ndarray, kind: str = "range", sigma: float = 0.1) -> list[Edge]:

@@ -11,9 +11,9 @@ import pytest
 from scipy import stats
 
 from dgorl.estimate import Estimate, OptimizedGraph, PeerEstimate, PeerHypothesis, Status
-from dgorl.evaluation import metrics
-from dgorl.evaluation.records import PairRecord, Records, collect, truth_at
 from dgorl.measurements import WORLD
+from dgorl.tools.evaluation import metrics
+from dgorl.tools.evaluation.records import PairRecord, Records, collect, truth_at
 
 T, P, U, I = Status.TRACKED, Status.POSITION, Status.UNOBSERVABLE, Status.ISOLATED  # noqa: E741
 

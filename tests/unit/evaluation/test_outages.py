@@ -1,7 +1,7 @@
 """A wrong site map makes other sensors look faulty, so the summary leads with it."""
 
-from dgorl.evaluation.outages import describe_outages
 from dgorl.sensing.faults import RADIO, SILENT_ADVICE, SITE_MAP, pose_withdrawn, silent_radio
+from dgorl.tools.evaluation.outages import describe_outages
 
 SILENCE = {silent_radio("a4", 14.0): 80.0}
 WALLS = {pose_withdrawn("r1", 20.0, [1 + 2j, 3 + 2j, 5 + 2j]): 80.0}

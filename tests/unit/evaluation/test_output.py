@@ -13,9 +13,9 @@ import pytest
 from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError
 from dgorl.estimate import PeerHypothesis, ReasonCode, Status
-from dgorl.evaluation import output
-from dgorl.evaluation.records import PairRecord, Records
 from dgorl.io.text import as_dict
+from dgorl.tools.evaluation import output
+from dgorl.tools.evaluation.records import PairRecord, Records
 
 HEADER = "t,x,y,theta,var_xx,var_xy,var_xt,var_yy,var_yt,var_tt,status,probability,age,reason,resolve_by"
 TANGENT = ",".join(f"var_tangent_{name}" for name in ("xx", "xy", "xt", "yy", "yt", "tt"))

@@ -6,18 +6,18 @@ import numpy as np
 import pytest
 
 from dgorl import Scenario
-from dgorl.evaluation import plans
-from dgorl.evaluation.driving import Driving, group_contacts, score_driving
-from dgorl.evaluation.floor import assess_floor
-from dgorl.evaluation.passages import Passage
-from dgorl.evaluation.plan_report import describe_plan, tabulate_plan
-from dgorl.evaluation.plans import Cure, Plan, compare_setups, make_teams
-from dgorl.evaluation.pooling import find_recurring_passages
-from dgorl.evaluation.recommendation import Recommendation
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
 from dgorl.simulation.floors.driver import Contact
 from dgorl.simulation.floors.floor import Floor
+from dgorl.tools.evaluation import plans
+from dgorl.tools.evaluation.driving import Driving, group_contacts, score_driving
+from dgorl.tools.evaluation.floor import assess_floor
+from dgorl.tools.evaluation.passages import Passage
+from dgorl.tools.evaluation.plan_report import describe_plan, tabulate_plan
+from dgorl.tools.evaluation.plans import Cure, Plan, compare_setups, make_teams
+from dgorl.tools.evaluation.pooling import find_recurring_passages
+from dgorl.tools.evaluation.recommendation import Recommendation
 from tests.unit.evaluation.test_floor import SITE, record
 
 ANCHORS = {f"a{k}": (float(k), 0.0) for k in range(1, 17)}

@@ -5,7 +5,7 @@ from math import inf
 import numpy as np
 import pytest
 
-from dgorl.evaluation.recommendation import CONFIDENCE, Mean, estimate_mean, recommend
+from dgorl.tools.evaluation.recommendation import CONFIDENCE, Mean, estimate_mean, recommend
 
 FLOORS = np.array([0.02, 0.10, 0.05, 0.15])
 """What each round's errands add to every setup."""

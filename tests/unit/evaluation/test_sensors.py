@@ -9,9 +9,9 @@ import pytest
 
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import LearnedParameter, TeamCalibration
-from dgorl.evaluation.blocked_ranges import BlockedRanges
-from dgorl.evaluation.output import calibration_lines
-from dgorl.evaluation.sensors import (
+from dgorl.tools.evaluation.blocked_ranges import BlockedRanges
+from dgorl.tools.evaluation.output import calibration_lines
+from dgorl.tools.evaluation.sensors import (
     as_rows,
     describe_odometry,
     describe_unexpected_noise,

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
-from dgorl.evaluation.sightings import of_folder
+from dgorl.tools.evaluation.sightings import of_folder
 
 
 def test_rows_with_and_without_a_pose_are_read(tmp_path: Path) -> None:

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from dgorl import ReasonCode, Status
-from dgorl.evaluation.records import PairRecord
-from dgorl.evaluation.suspicions import describe_suspicions, find_suspicions
+from dgorl.tools.evaluation.records import PairRecord
+from dgorl.tools.evaluation.suspicions import describe_suspicions, find_suspicions
 
 STATES = {
     "t": (Status.TRACKED, ReasonCode.NONE),

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from dgorl.diagnostics.log import check_log
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.findings import Level
 from dgorl.logs import formats
@@ -18,6 +17,7 @@ from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.diagnostics.log import check_log
 
 RANGES = "t,from,to,range,sigma\n0.5,a,b,3,0.1\n"
 NO_RANGES = "t,from,to,range,sigma\n"

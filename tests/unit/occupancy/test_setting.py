@@ -124,4 +124,4 @@ def test_a_recording_keeps_the_map(tmp_path):
 def test_reading_a_saved_map_loads_no_image_or_plotting_package(maps):
     program = f"import sys, dgorl; dgorl.Configuration(site_map='{MAP_FILE}'); print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], cwd=maps, capture_output=True, text=True, check=True)
-    assert not {"PIL", "matplotlib", "bokeh", "dgorl.plotting"} & set(done.stdout.split())
+    assert not {"PIL", "matplotlib", "bokeh", "dgorl.tools.plotting"} & set(done.stdout.split())

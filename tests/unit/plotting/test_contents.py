@@ -14,12 +14,12 @@ from hypothesis import strategies as st
 
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Edge, FormationEdge, LinkState, TeamFormation, WorldStatus
-from dgorl.evaluation.metrics import bound_95, position_error, summarize
-from dgorl.evaluation.records import collect
-from dgorl.plotting.page import contents as module
-from dgorl.plotting.page.contents import contents, ellipse
-from dgorl.plotting.page.html import ASSETS, write_report
-from dgorl.plotting.page.verdicts import STYLES
+from dgorl.tools.evaluation.metrics import bound_95, position_error, summarize
+from dgorl.tools.evaluation.records import collect
+from dgorl.tools.plotting.page import contents as module
+from dgorl.tools.plotting.page.contents import contents, ellipse
+from dgorl.tools.plotting.page.html import ASSETS, write_report
+from dgorl.tools.plotting.page.verdicts import STYLES
 from tests.unit.plotting.test_plotting import UPDATES, records, unresolved
 
 SIGMA = st.floats(0.01, 50.0)

@@ -17,8 +17,8 @@ from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
 from dgorl.estimator.integrity.verdicts import TABLE
 from dgorl.estimator.pipeline.steps.judge_tracked import Discontinuity
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin, Refusal
-from dgorl.plotting.page import decisions
-from dgorl.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
+from dgorl.tools.plotting.page import decisions
+from dgorl.tools.plotting.page.event_words import NUMBERS, changes_pose, describe_event, describe_numbers
 
 CODES = {
     EventKind.VETO: (Veto, [None]),

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 
 from dgorl.estimate import PeerEstimate, PeerHypothesis, Status
 from dgorl.measurements import WORLD
-from dgorl.plotting.live import MIN_EXTENT_M, draw_live
+from dgorl.tools.plotting.live import MIN_EXTENT_M, draw_live
 
 COVARIANCE = np.diag([0.04, 0.09, 0.01])
 

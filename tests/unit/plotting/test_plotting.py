@@ -14,18 +14,18 @@ import pytest
 from dgorl import Scenario, localize, simulate
 from dgorl.errors import MissingExtraError
 from dgorl.estimate import Edge, Estimate, OptimizedGraph, PeerEstimate, PeerHypothesis, Status
-from dgorl.evaluation.records import Records, collect
 from dgorl.measurements import WORLD
-from dgorl.plotting.errors import MAX_PEERS, plot_errors
-from dgorl.plotting.figures import write_figures
-from dgorl.plotting.frames import team_view
-from dgorl.plotting.graph import draw_graph
-from dgorl.plotting.hypotheses import draw_ellipse
-from dgorl.plotting.labels import write_names
-from dgorl.plotting.notes import MAX_LINES, notes
-from dgorl.plotting.style import ROBOTS, STATUSES, colors_of, picture
-from dgorl.plotting.trajectories import plot_trajectories
 from dgorl.se2 import Array, between, compose
+from dgorl.tools.evaluation.records import Records, collect
+from dgorl.tools.plotting.errors import MAX_PEERS, plot_errors
+from dgorl.tools.plotting.figures import write_figures
+from dgorl.tools.plotting.frames import team_view
+from dgorl.tools.plotting.graph import draw_graph
+from dgorl.tools.plotting.hypotheses import draw_ellipse
+from dgorl.tools.plotting.labels import write_names
+from dgorl.tools.plotting.notes import MAX_LINES, notes
+from dgorl.tools.plotting.style import ROBOTS, STATUSES, colors_of, picture
+from dgorl.tools.plotting.trajectories import plot_trajectories
 from tests.support.pictures import pixels, shows_color
 from tests.support.sweeps import slow
 
@@ -223,7 +223,7 @@ def test_missing_matplotlib_says_how_to_get_it(tmp_path: Path, monkeypatch: pyte
 
 
 def test_only_the_end_of_a_long_run_is_drawn(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dgorl.plotting.frames.MAX_DURATION_S", 2.0)
+    monkeypatch.setattr("dgorl.tools.plotting.frames.MAX_DURATION_S", 2.0)
     view = team_view(records(), "r01")
     assert view.t.tolist() == [3.5, 4.0, 4.5, 5.0, 5.5]
     assert view.start == 0.0

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from dgorl.estimate import LearnedParameter, TeamCalibration
-from dgorl.plotting.sensors import plot_sensors
-from dgorl.plotting.style import ROBOTS
+from dgorl.tools.plotting.sensors import plot_sensors
+from dgorl.tools.plotting.style import ROBOTS
 from tests.support.pictures import shows_color
 
 

@@ -10,7 +10,7 @@ import yaml
 from PIL import Image
 
 from dgorl.errors import LogError
-from dgorl.plotting.page.site_map import MAX_PIXELS, OPACITIES, read_site_map
+from dgorl.tools.plotting.page.site_map import MAX_PIXELS, OPACITIES, read_site_map
 
 ROOM = np.array([[0, 0, 0, 0], [0, 254, 254, 205], [254, 254, 254, 254]], np.uint8)
 STATES = [[2, 2, 2, 2], [2, 0, 0, 1], [0, 0, 0, 0]]

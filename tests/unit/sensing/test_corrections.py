@@ -11,12 +11,12 @@ import pytest
 import dgorl
 from dgorl import Bearing, Configuration, Displacement, Odometry, Range, Rssi, YawRate
 from dgorl.configuration import merge, supplied_settings
-from dgorl.diagnostics.setting_names import check_setting_names
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.yaml_files import yaml_text
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.writer import write_folder
 from dgorl.sensing.corrections import Corrector
+from dgorl.tools.diagnostics.setting_names import check_setting_names
 from tests.support.wired_team import change, mirrored_strafe, swapped_radios, wired_team, with_mistakes
 
 LATE = {"robot": "a", "sensors": ["odometry", "gyro"], "time_offset": -1}

@@ -9,10 +9,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from dgorl.evaluation.outages import describe_outages, judge_outages
 from dgorl.findings import Code, Level
 from dgorl.protocol.journal.schema import sensors_of
 from dgorl.sensing.faults import SensorFault, degraded_fixes, map_disagrees, silent_radio
+from dgorl.tools.evaluation.outages import describe_outages, judge_outages
 
 STOPPED = "the robot must not drive"
 CROSSING = "and the ranges disagree, because the robot's path crosses an obstacle at (1.0, 2.0)"

@@ -14,7 +14,6 @@ import pytest
 import dgorl
 from dgorl import Configuration, Localizer, Odometry, YawRate, se2
 from dgorl.cli.main import main
-from dgorl.comparison.baselines.gyro import TeamGyroFusion
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.report import read_report
@@ -24,6 +23,7 @@ from dgorl.logs.log import Log
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Measurement, Movement, known_at
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
+from dgorl.tools.calibration.gyro_fusion import TeamGyroFusion
 from tests.support.curves import ROBOTS, TIMES, Change, after, measurements, motion
 from tests.support.live.virtual_team import VirtualTeam
 

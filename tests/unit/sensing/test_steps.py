@@ -13,7 +13,6 @@ import pytest
 import dgorl
 from dgorl import Bearing, Configuration, se2
 from dgorl.configuration import Bearings
-from dgorl.diagnostics.repairs.advice import try_repairs
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Displacement, Movement, Range
@@ -22,6 +21,7 @@ from dgorl.sensing.forms import Form
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.sensing.steps import OdometryStream, Sample, Source, convert_recording
 from dgorl.sensing.trajectory import dead_reckon
+from dgorl.tools.diagnostics.repairs.advice import try_repairs
 from tests.support.curves import ROBOTS, STEP, TIMES, measurements, motion
 
 OMEGA = motion("r1")[1]

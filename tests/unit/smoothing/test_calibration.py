@@ -18,7 +18,7 @@ from dgorl.estimator.sensors.models import (
     prior_covariance,
     supplied_groups,
 )
-from dgorl.smoothing.calibration import Group, estimate_parameters, mixture_moments
+from dgorl.tools.smoothing.calibration import Group, estimate_parameters, mixture_moments
 
 DEFAULT = Configuration()
 BIASES = tuple(Parameter("range_bias", pair) for pair in (("a", "b"), ("a", "c"), ("b", "c")))

@@ -5,7 +5,7 @@ import pytest
 
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import Calibration, Parameter
-from dgorl.smoothing.causal import CausalRun
+from dgorl.tools.smoothing.causal import CausalRun
 
 
 def follow_turn_scales(estimates):

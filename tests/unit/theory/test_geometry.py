@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import se2
-from dgorl.evaluation.theory.geometry import Bars, edge_information, edge_ranks, geometry, rank_of
+from dgorl.research.theory.geometry import Bars, edge_information, edge_ranks, geometry, rank_of
 from tests.support.spectral import spectrally_observable
 
 Array = np.ndarray

@@ -11,8 +11,8 @@ from dgorl import se2
 from dgorl.configuration import Motion
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import DensePrior, Problem, RelativePoses
-from dgorl.evaluation.theory.geometry import bars
-from dgorl.evaluation.theory.information import (
+from dgorl.research.theory.geometry import bars
+from dgorl.research.theory.information import (
     Excitation,
     NewestPoseInformation,
     TrajectorySampler,

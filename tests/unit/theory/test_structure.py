@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dgorl.evaluation.theory.geometry import Bars, edge_ranks, geometry
-from dgorl.evaluation.theory.structure import Structure, spanning_trees, structure
+from dgorl.research.theory.geometry import Bars, edge_ranks, geometry
+from dgorl.research.theory.structure import Structure, spanning_trees, structure
 from tests.unit.theory.test_geometry import (
     TIME,
     all_pair_constraints,

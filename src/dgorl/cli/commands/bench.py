@@ -23,17 +23,17 @@ from rich.text import Text
 from tyro.conf import arg
 
 from dgorl.cli.terminal import print_line, terminal
-from dgorl.comparison.bench import baseline
-from dgorl.comparison.bench.baseline import Change
-from dgorl.comparison.bench.cases import CASES, LONG, Case
-from dgorl.comparison.bench.instructions import UpdateInstructions
-from dgorl.comparison.bench.measure import Effort, Outcome, UpdateSummary, measure, measure_instructions
-from dgorl.comparison.experiment.workers import on_processes
-from dgorl.comparison.solvers.graphs import Sensor
-from dgorl.comparison.solvers.table import SolverSummary
 from dgorl.errors import ConfigurationError, DgorlError, MissingExtraError
 from dgorl.io.size_limits import Limit
 from dgorl.io.text import json_line
+from dgorl.research.comparison.bench import baseline
+from dgorl.research.comparison.bench.baseline import Change
+from dgorl.research.comparison.bench.cases import CASES, LONG, Case
+from dgorl.research.comparison.bench.instructions import UpdateInstructions
+from dgorl.research.comparison.bench.measure import Effort, Outcome, UpdateSummary, measure, measure_instructions
+from dgorl.research.comparison.experiment.workers import on_processes
+from dgorl.research.comparison.solvers.graphs import Sensor
+from dgorl.research.comparison.solvers.table import SolverSummary
 
 USUAL, QUICK = (5, 10), (2, 3)
 """The default (graphs per case, repeats per graph) of a normal run and of a run with ``--quick``."""

@@ -14,10 +14,6 @@ from pathlib import Path
 
 from rich.console import Console
 
-from dgorl.calibration.check import ReplayCheck, check_by_replay, describe_check
-from dgorl.calibration.fit import Fit
-from dgorl.calibration.settings import settings, yaml_lines
-from dgorl.calibration.sources import fit_input
 from dgorl.cli.fit_tables import show
 from dgorl.cli.parsing import File, Folder, LogArgument, OutFile, TopicMap
 from dgorl.cli.reading import bag_options
@@ -27,7 +23,11 @@ from dgorl.errors import DgorlError, MissingExtraError
 from dgorl.io.output_files import check_output, output_file
 from dgorl.io.text import json_line
 from dgorl.logs.log import Log
-from dgorl.plotting.calibration import plot_calibration
+from dgorl.tools.calibration.check import ReplayCheck, check_by_replay, describe_check
+from dgorl.tools.calibration.fit import Fit
+from dgorl.tools.calibration.settings import settings, yaml_lines
+from dgorl.tools.calibration.sources import fit_input
+from dgorl.tools.plotting.calibration import plot_calibration
 
 
 @dataclass(frozen=True)

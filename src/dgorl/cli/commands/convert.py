@@ -20,12 +20,12 @@ from dgorl.cli.session import localize_log
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
-from dgorl.evaluation.sightings import of_folder, of_records, within
 from dgorl.io.output_files import check_new, new_path
 from dgorl.io.text import counted, json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
 from dgorl.logs.time_span import crop, find_span
 from dgorl.occupancy.files import MAP_FILE, read_map, write_map
+from dgorl.tools.evaluation.sightings import of_folder, of_records, within
 
 MCAP = TARGETS["mcap"]
 NAV2 = "nav2"

@@ -24,8 +24,6 @@ from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_f
 from dgorl.cli.session import Session, run_session
 from dgorl.cli.terminal import terminal
 from dgorl.errors import ConfigurationError
-from dgorl.evaluation.result_folder import RESULTS, planned_files
-from dgorl.evaluation.trials import assess_team, count_updates, run_trial
 from dgorl.io.output_files import check_output
 from dgorl.runtime.resources import gc_frozen
 from dgorl.simulation.floors.files import find_floor
@@ -34,6 +32,8 @@ from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.result_folder import RESULTS, planned_files
+from dgorl.tools.evaluation.trials import assess_team, count_updates, run_trial
 
 WAREHOUSE = Scenario(
     route="warehouse",

@@ -34,9 +34,6 @@ from dgorl.configuration import (
     supplied_settings,
     without_removals,
 )
-from dgorl.diagnostics.installation import installation
-from dgorl.diagnostics.log import check_log
-from dgorl.diagnostics.repairs.advice import AREA as FIT
 from dgorl.errors import ConfigurationError, DgorlError, LogError
 from dgorl.findings import Code, Finding, Level, problem
 from dgorl.io.output_files import check_output, output_file
@@ -46,6 +43,9 @@ from dgorl.logs.time_span import crop, find_span
 from dgorl.occupancy.setting import with_map_path
 from dgorl.protocol.releases import Settings
 from dgorl.sensing.faults import FIX, RADIO, SITE_MAP
+from dgorl.tools.diagnostics.installation import installation
+from dgorl.tools.diagnostics.log import check_log
+from dgorl.tools.diagnostics.repairs.advice import AREA as FIT
 
 OTHER_PATH = "choose another path with --write"
 UNREADABLE = "docs/reference/log-formats.md describes the formats"
@@ -188,7 +188,7 @@ def examine(options: Options) -> Iterator[Finding]:
     if options.log is not None:
         yield from _log(options.log, options)
     if options.journal is not None:
-        from dgorl.diagnostics.journal import check_journal
+        from dgorl.tools.diagnostics.journal import check_journal
 
         yield from check_journal(options.journal, options.config, options.since, options.until)
     if options.team is not None:
@@ -208,9 +208,9 @@ def _log(path: Path, options: Options) -> Iterator[Finding]:
 
 def _network(path: Path, options: Options) -> Iterator[Finding]:
     from dgorl.cli.watcher import Watcher, find_mismatched_robots
-    from dgorl.diagnostics.team import Heard, diagnosis
     from dgorl.live.team_file import TeamFile
     from dgorl.live.transport.network import Advice, Interfaces, addresses
+    from dgorl.tools.diagnostics.team import Heard, diagnosis
 
     try:
         team = TeamFile.read(path)

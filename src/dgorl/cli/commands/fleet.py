@@ -35,14 +35,9 @@ from dgorl.cli.table import print_summary
 from dgorl.cli.terminal import print_line, show_activity, terminal
 from dgorl.configuration import site_map_of
 from dgorl.errors import ConfigurationError, DgorlError, OutputError
-from dgorl.evaluation import output
-from dgorl.evaluation.floor import assess_floor
-from dgorl.evaluation.result_folder import RESULTS, fleet_files, planned_files
 from dgorl.io import size_limits
 from dgorl.io.output_files import check_output, output_folder, reporting_write_errors, unused_path
 from dgorl.io.text import json_line
-from dgorl.live.fleet import results
-from dgorl.live.fleet.fleet import Fleet, recommended_substep, run
 from dgorl.live.team_file import find_distribution_problem
 from dgorl.live.telemetry.report import Report, Rounds
 from dgorl.logs.account import account_of
@@ -53,6 +48,11 @@ from dgorl.replay import known_starts
 from dgorl.sensing.kinds import robots_of
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import looks_simulated
+from dgorl.tools.evaluation import output
+from dgorl.tools.evaluation.floor import assess_floor
+from dgorl.tools.evaluation.result_folder import RESULTS, fleet_files, planned_files
+from dgorl.tools.fleet import results
+from dgorl.tools.fleet.fleet import Fleet, recommended_substep, run
 
 Reports = Mapping[str, Sequence[Report]]
 

@@ -26,7 +26,7 @@ from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
 from dgorl.io.text import json_line, nearest
 from dgorl.live.team_file import TeamFile
-from dgorl.plotting.page.site_map import draw_configured_map, read_site_map
+from dgorl.tools.plotting.page.site_map import draw_configured_map, read_site_map
 
 
 @dataclass(frozen=True)

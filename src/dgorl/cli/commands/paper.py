@@ -25,19 +25,19 @@ from tyro.conf import arg
 from dgorl.cli.result_paths import check_outside_logs
 from dgorl.cli.session import print_report_path, write_html_report
 from dgorl.cli.terminal import print_line, show_activity, terminal
-from dgorl.comparison.experiment import answers
-from dgorl.comparison.experiment.claims import FIRST, Claim
-from dgorl.comparison.experiment.experiments import LONGER, Paper, combine, compute
-from dgorl.comparison.experiment.measured import CpuMeasurements
-from dgorl.comparison.experiment.report import PAPER_HEAD, cells, judge_paper, paper_rows, write_claims
-from dgorl.comparison.experiment.results import FinishedTrials, parquet
-from dgorl.comparison.experiment.rounds import measure_all
-from dgorl.comparison.experiment.trials import Outcome, Trial
-from dgorl.comparison.figures.figures import one_trial, trial_summary, write_figures
 from dgorl.errors import ConfigurationError, MissingExtraError
 from dgorl.io.output_files import output_folder
 from dgorl.io.size_limits import Limit
 from dgorl.io.text import json_line
+from dgorl.research.comparison.experiment import answers
+from dgorl.research.comparison.experiment.claims import FIRST, Claim
+from dgorl.research.comparison.experiment.experiments import LONGER, Paper, combine, compute
+from dgorl.research.comparison.experiment.measured import CpuMeasurements
+from dgorl.research.comparison.experiment.report import PAPER_HEAD, cells, judge_paper, paper_rows, write_claims
+from dgorl.research.comparison.experiment.results import FinishedTrials, parquet
+from dgorl.research.comparison.experiment.rounds import measure_all
+from dgorl.research.comparison.experiment.trials import Outcome, Trial
+from dgorl.research.comparison.figures.figures import one_trial, trial_summary, write_figures
 
 COLUMNS = (0, 2, 3, 6, 7)
 """The columns of the claims table that are shown in a terminal."""

@@ -25,17 +25,17 @@ from dgorl.cli.result_paths import DEFAULT_PARENT
 from dgorl.cli.session import print_report_path
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError, MissingExtraError
-from dgorl.evaluation.floor_tables import tabulate_setups
-from dgorl.evaluation.plan_report import describe_plan, tabulate_plan
-from dgorl.evaluation.plans import ANCHOR_COUNTS, SEEDS_PER_PLAN, Plan, compare_setups
-from dgorl.evaluation.result_folder import FLOOR_FIGURE, REPORT
 from dgorl.io.output_files import output_folder
 from dgorl.io.text import json_line
-from dgorl.plotting.floor import plot_floors
-from dgorl.plotting.mounting import plot_mounting_plan
-from dgorl.plotting.page.floor import encode_setups
-from dgorl.plotting.page.html import write_floor_page
 from dgorl.runtime.resources import gc_frozen
+from dgorl.tools.evaluation.floor_tables import tabulate_setups
+from dgorl.tools.evaluation.plan_report import describe_plan, tabulate_plan
+from dgorl.tools.evaluation.plans import ANCHOR_COUNTS, SEEDS_PER_PLAN, Plan, compare_setups
+from dgorl.tools.evaluation.result_folder import FLOOR_FIGURE, REPORT
+from dgorl.tools.plotting.floor import plot_floors
+from dgorl.tools.plotting.mounting import plot_mounting_plan
+from dgorl.tools.plotting.page.floor import encode_setups
+from dgorl.tools.plotting.page.html import write_floor_page
 
 ANCHORS_FILE = "anchors.yaml"
 PLAN_FILE = "plan.json"

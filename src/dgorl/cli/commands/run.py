@@ -20,12 +20,12 @@ from dgorl.cli.parsing import FromTime, LogArgument, Names, OutFolder, UntilTime
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
-from dgorl.comparison.baselines.estimators import NAMES
 from dgorl.configuration import Solver
 from dgorl.errors import ConfigurationError
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
 from dgorl.logs.time_span import find_span
 from dgorl.replay import OURS
+from dgorl.research.comparison.baselines.estimators import NAMES
 from dgorl.simulation.saving import looks_simulated
 
 

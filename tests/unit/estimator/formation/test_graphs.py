@@ -17,8 +17,8 @@ from dgorl.estimator.formation.formation import Rpmg, erpmg, rpmg
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.standstill import motion_constraint
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.theory.structure import lemma_1
 from dgorl.measurements import Bearing, Measurement, Odometry, RelativePose, Rssi, known_at
+from dgorl.research.theory.structure import lemma_1
 from dgorl.sensing.radio import distances
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from dgorl import _core
-from dgorl.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
 from dgorl.estimator.optimization import native
+from dgorl.research.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
 from dgorl.se2 import Array
 
 

@@ -21,10 +21,10 @@ from dgorl.estimator.optimization.graph.window import assemble
 from dgorl.estimator.optimization.problem import DensePrior, Loss, Problem, RelativePoses, Scalars
 from dgorl.estimator.optimization.solver import solve
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.evaluation.records import truth_at
 from dgorl.replay import replay
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
+from dgorl.tools.evaluation.records import truth_at
 from tests.support.local_costs import linearized_cost
 from tests.support.reference import retract
 from tests.support.twin import random_information

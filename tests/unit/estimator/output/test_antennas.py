@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 
 from dgorl import Configuration, Displacement, Localizer, Range, Status, se2
-from dgorl.comparison.baselines.estimators import choose_estimator
 from dgorl.configuration import merge
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode
 from dgorl.io.text import as_dict
 from dgorl.logs.log import Log
 from dgorl.replay import replay
+from dgorl.research.comparison.baselines.estimators import choose_estimator
 from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario

@@ -14,7 +14,7 @@ from dgorl.estimator.output.calibration import _name_odometry, calibration_of
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import Calibration, Parameter, ParameterEvidence, prior_covariance
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
-from dgorl.smoothing.calibration import estimate_parameters
+from dgorl.tools.smoothing.calibration import estimate_parameters
 
 PARAMETERS = (
     Parameter("path_loss_exponent", ()),

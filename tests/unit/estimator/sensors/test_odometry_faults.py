@@ -11,7 +11,7 @@ from dgorl import Odometry
 from dgorl.configuration import Motion
 from dgorl.estimator.sensors.odometry_faults import OdometryFault, revise_odometry_faults
 from dgorl.estimator.store.segments import Trajectory, odometry
-from dgorl.evaluation.stalls import describe_stalls, list_stalls
+from dgorl.tools.evaluation.stalls import describe_stalls, list_stalls
 
 
 def stall(start, end):

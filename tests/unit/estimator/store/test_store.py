@@ -14,7 +14,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dgorl import Bearing, Configuration, Displacement, Height, Odometry, Range, RelativePose, Rssi, _core
-from dgorl.comparison.baselines.ends import antennas_of
 from dgorl.configuration import merge
 from dgorl.estimator.optimization.graph.component import Component, PoseSequence
 from dgorl.estimator.optimization.graph.window import load_into_core
@@ -22,6 +21,7 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.times import IMMEDIATE_RECOMPUTATIONS
 from dgorl.measurements import Measurement
+from dgorl.research.comparison.baselines.ends import antennas_of
 from dgorl.sensing.kinds import KINDS
 
 COVARIANCE = (0.01, 0.0, 0.0, 0.01, 0.0, 0.001)

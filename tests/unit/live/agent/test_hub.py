@@ -8,8 +8,8 @@ import pytest
 from dgorl import ClosedLoop, Configuration, Hub, MeasurementError, Status, se2
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.agent.sensor_lines import line_of
-from dgorl.live.fleet.fleet import on_clock
 from dgorl.simulation.rehearsal import Rehearsal
+from dgorl.tools.fleet.fleet import on_clock
 
 ODOMETRY = b'{"type":"odometry","start":%.1f,"end":%.1f,"v":0.3,"omega":0}'
 

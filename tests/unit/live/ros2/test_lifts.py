@@ -15,7 +15,6 @@ import pytest
 import yaml
 
 from dgorl.cli.commands import inspect, ros2
-from dgorl.diagnostics.lifts import check_lifts
 from dgorl.errors import LogError
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
@@ -24,6 +23,7 @@ from dgorl.logs.bags.read import BagOptions
 from dgorl.logs.log import Log
 from dgorl.measurements import Movement, YawRate
 from dgorl.protocol.journal.read import contents
+from dgorl.tools.diagnostics.lifts import check_lifts
 from tests.support.bags.recorder import Recorded, message, store, write_bag
 from tests.support.live.bench import Bench
 from tests.support.ros2.fake_node import FakeNode

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 import dgorl
-from dgorl.diagnostics.journal import check_journal
 from dgorl.protocol.journal.none import refused_by_disk
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.tools.diagnostics.journal import check_journal
 from tests.support.committer import open_journal
 from tests.unit.protocol.journal.test_damage import copied
 from tests.unit.protocol.journal.test_journal import record_updates

@@ -11,8 +11,8 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimator.optimization.graph.propagation import first_order, relative_to, with_second_order
 from dgorl.estimator.optimization.graph.tuning import GRAPH
-from dgorl.evaluation.metrics import CHI2_95_2DOF
 from dgorl.se2 import Array
+from dgorl.tools.evaluation.metrics import CHI2_95_2DOF
 
 DRAWS = 200_000
 

@@ -1,5 +1,0 @@
-"""Evaluation against ground truth.
-
-``records`` collects the estimates of a replay, ``metrics`` scores them and ``output`` writes them. ``theory`` has
-observability tests for ranges.
-"""

@@ -1,0 +1,1 @@
+"""The baselines, experiments and theory behind the paper and the benchmarks."""

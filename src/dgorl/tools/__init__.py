@@ -1,0 +1,1 @@
+"""Tools that people run on logs and teams. No robot needs them."""

@@ -1,0 +1,115 @@
+"""Scores simulated robots that have steered by their estimates: their wall contacts, stops and pace."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+import numpy as np
+
+from dgorl.io.text import counted
+from dgorl.permit.settings import HARMLESS_SPEED
+from dgorl.se2 import Array
+from dgorl.simulation.floors.driver import Contact
+from dgorl.simulation.floors.team import SteeredTeam
+from dgorl.tools.evaluation.recommendation import estimate_mean
+
+SAME_PLACE_M = 1.5
+"""Contacts within this distance are reported as one place."""
+
+
+@dataclass(frozen=True)
+class Driving:
+    """How the robots without a lidar fared in one ``setup``. ``docks`` (N, 3) and ``anchors`` (M, 2) are in the world.
+
+    The shares of the time count from the end of the initial standstill.
+    """
+
+    setup: str
+    driven_m: float
+    contacts: Sequence[Contact]
+    without_permit_share: float
+    slowed_share: float
+    visited_share: float
+    docks: Array
+    anchors: Array
+    restricted_shares: Sequence[float]
+    """For each round, the share of the route on which the permit has slowed or stopped the robots.
+
+    A stop counts as the distance that a robot could have driven meanwhile.
+    """
+
+    def summarize(self) -> dict[str, Any]:
+        """Return the entry ``driving`` of the summary's ``floor``."""
+        restricted = estimate_mean(self.restricted_shares)
+        rounds = len(self.restricted_shares)
+        return {
+            "setup": self.setup,
+            "contacts_per_km": 1000 * len(self.contacts) / self.driven_m if self.driven_m else None,
+            "driven_m": self.driven_m,
+            "contacts": [asdict(each) for each in self.contacts],
+            "harmless_contacts": sum(each.speed_m_s <= HARMLESS_SPEED for each in self.contacts),
+            "without_permit_fraction": self.without_permit_share,
+            "slowed_fraction": self.slowed_share,
+            "visited_fraction": self.visited_share,
+            "restricted_fraction": restricted.value,
+            "restricted_interval": [max(restricted.low, 0.0), min(restricted.high, 1.0)] if rounds > 1 else None,
+            "rounds": rounds,
+        }
+
+
+def score_driving(team: SteeredTeam, truth: Mapping[str, Array]) -> Driving:
+    """Return the score of a team that has finished its drive."""
+    drives = team.drives.values()
+    working_s = sum(drive.working_s for drive in drives) or np.inf
+    driven_m = sum(drive.driven_m for drive in drives)
+    limited_m = sum(drive.limited_m for drive in drives)
+    missed_m = team.scenario.speed * sum(drive.without_permit_s for drive in drives)
+    return Driving(
+        setup=_name_setup(team),
+        driven_m=driven_m,
+        contacts=sorted((contact for drive in drives for contact in drive.contacts), key=lambda each: each.stamp),
+        without_permit_share=sum(drive.without_permit_s for drive in drives) / working_s,
+        slowed_share=sum(drive.slowed_s for drive in drives) / working_s,
+        visited_share=team.floor.planner.measure_visited(np.vstack([truth[name][:, 1:3] for name in team.steered])),
+        docks=team.floor.docks,
+        anchors=np.array(list(team.floor.anchors.values()) if team.have_radios else []).reshape(-1, 2),
+        restricted_shares=[(limited_m + missed_m) / (driven_m + missed_m or np.inf)],
+    )
+
+
+def group_contacts(contacts: Sequence[Mapping[str, Any]]) -> list[tuple[float, float, int]]:
+    """Return the x and y of each place of the summary's contacts, with their number there. The worst comes first."""
+    positions = np.array([(each["x"], each["y"]) for each in contacts]).reshape(-1, 2)
+    places = []
+    while len(positions):
+        is_near = np.linalg.norm(positions[:, None] - positions, axis=2) <= SAME_PLACE_M
+        worst = int(is_near.sum(axis=1).argmax())
+        x, y = positions[worst].tolist()
+        places.append((x, y, int(is_near[worst].sum())))
+        positions = positions[~is_near[worst]]
+    return places
+
+
+def describe_driving(driving: Mapping[str, Any]) -> Iterator[str]:
+    """Yield sentences on the summary's entry ``driving``."""
+    setup = driving["setup"]
+    if driving["contacts_per_km"] is None:
+        yield f"With {setup}, no robot ever drove by its estimate."
+        return
+    distance = f"in {driving['driven_m']:,.0f} m"
+    if contacts := driving["contacts"]:
+        rate = f"{driving['contacts_per_km']:.1f} wall contacts per kilometer"
+        harmless = f"{driving['harmless_contacts']} of them at {HARMLESS_SPEED:g} m/s or less"
+        yield f"With {setup}, the robots had {rate}: {len(contacts)} {distance}, {harmless}."
+    else:
+        yield f"With {setup}, no robot touched a wall {distance}."
+
+
+def _name_setup(team: SteeredTeam) -> str:
+    if not team.have_radios:
+        return "no radios"
+    aids = ["one lidar"] if "map" in team.scenario.fixes else []
+    aids += [counted(len(team.floor.anchors), "anchor")] if team.floor.anchors else []
+    return " and ".join(aids)

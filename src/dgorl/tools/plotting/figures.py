@@ -1,0 +1,29 @@
+"""Write the figures of ``dgorl run``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from dgorl.tools.evaluation.records import Records
+from dgorl.tools.plotting.errors import plot_errors
+from dgorl.tools.plotting.notes import notes
+from dgorl.tools.plotting.sensors import plot_sensors
+from dgorl.tools.plotting.trajectories import plot_trajectories
+
+
+def write_figures(
+    records: Records, directory: Path, beacons: Mapping[str, Sequence[float] | None] | None = None
+) -> list[Path]:
+    """Write trajectories.png, calibration.png and one error_EGO.png per observing robot into ``directory``.
+
+    Figures without data are skipped. Returns the paths written. Raises MissingExtraError without matplotlib.
+    """
+    paths = [directory / "trajectories.png"]
+    plot_trajectories(records, paths[0], beacons)
+    for ego in records.egos:
+        paths.append(directory / f"error_{ego}.png")
+        plot_errors(ego, records.of(ego), paths[-1], notes(ego, records.last[ego]))
+    paths.append(directory / "calibration.png")
+    plot_sensors(records.calibrations, records.stamps, paths[-1])
+    return [path for path in paths if path.exists()]
