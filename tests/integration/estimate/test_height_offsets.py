@@ -288,3 +288,13 @@ def test_the_doctor_finds_heights_that_point_down():
     for each, count in ((log, 0), (replace(log, measurements=tuple(down)), 1)):
         findings = check_heights(each, each.settings(OFFSETS))
         assert sum("the heights of r2 fall" in finding.what for finding in findings) == count
+
+
+def test_a_team_whose_only_drone_has_left_has_no_height_offsets():
+    ticks = dgorl.localize(dgorl.simulate(replace(TEAM, drones=1, steps=44)), initial="known")
+    *_, last = ticks
+    (track,) = ticks.checkpoint.tracks
+    (drone,) = (key for key in track.component.segments if last.estimates[key.robot].team_pose.z is not None)
+    assert track.height_offsets_in(track.core.start()) is not None
+    rest = track.without({drone})
+    assert rest.height_offsets_in(rest.core.start()) is None

@@ -118,6 +118,8 @@ class Track:
         if not self.model.has_height_offsets:
             return None
         values, covariance, of_one_side = run.height_offsets()
+        if not len(values):  # The model still lists the drones that have left the track.
+            return None
         robots = [key.robot for key in self.component.segments]
         return HeightOffsets(robots, values, widening * covariance, widening * of_one_side)
 
