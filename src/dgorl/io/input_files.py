@@ -78,15 +78,22 @@ def open_text(path: Path, *, may_be_cut: bool = False) -> Iterator[TextIOWrapper
             with TextIOWrapper(file, encoding, "dgorl-cut-end" if may_be_cut else "strict") as text:
                 yield text
         except UnicodeDecodeError as error:
-            before = error.object[max(error.start - 20, 0) : error.end]
-            what = f"the text {before!r} does not fit the file's encoding, {encoding.removesuffix('-sig').upper()}"
-            raise LogError(path, None, f"{what}; correct it, or save the file as UTF-8") from error
+            raise _explain_bad_bytes(path, encoding) from error
 
 
 def read_text(path: Path) -> str:
     """Return the whole text of a file, as :func:`open_text` decodes it."""
     with open_text(path) as file:
         return file.read()
+
+
+def _explain_bad_bytes(path: Path, encoding: str) -> LogError:
+    """Return the error for the first bytes that do not fit. The decoder only knows their place in its last chunk."""
+    with open_input(path) as file:
+        lines = file.read().decode(encoding, "replace").partition("\N{REPLACEMENT CHARACTER}")[0].split("\n")
+    name = encoding.removesuffix("-sig").upper()
+    what = f"the character after {lines[-1][-20:]!r} does not fit the file's encoding, {name}"
+    return LogError(path, len(lines), f"{what}; correct it, or save the file as UTF-8")
 
 
 def _detect_encoding(start: bytes) -> str:

@@ -34,6 +34,8 @@ SEPARATORS = (",", ";", "\t", "|", " ")
 
 _HEAD_LINES = 500
 """The number of lines at the start of a file in which the header is searched for and the number format is detected."""
+_LONGEST_CUT_FIELD = 100
+"""A last line with more characters per column is no cut row. In UTF-16, a lost byte garbles later rows into one."""
 _LEAST_ROWS_TO_COMPARE = 10
 """A file's last line is checked for truncation against the rows before it only if there are this many."""
 
@@ -481,6 +483,8 @@ class _Reader:
     def _is_truncated(self, fields: list[str]) -> bool:
         """Return whether a last line that lacks its line break was cut off while it was being written."""
         if not "".join(fields).strip() or _COMMENT.match(self._last_line):
+            return False
+        if len(self._last_line.rstrip("\0")) > _LONGEST_CUT_FIELD * self._width:
             return False
         if len(fields) < self._width:
             return not self._lacks_only_trailing(fields)

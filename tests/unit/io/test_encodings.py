@@ -38,8 +38,9 @@ def test_a_cut_at_any_byte_of_the_last_row_keeps_the_rows_above(path: Path, enco
 @pytest.mark.parametrize("text", ["team: Café", 100_000 * "1,a,b\n" + "2,a,Café\n"], ids=["last", "late"])
 def test_a_first_accent_that_the_detection_misses_is_refused(path: Path, text: str) -> None:
     path.write_bytes(text.encode("cp1252"))
-    with pytest.raises(LogError, match=r"Caf.xe9.*UTF-8"):
+    with pytest.raises(LogError, match=r"Caf'.*UTF-8") as caught:
         read_text(path)
+    assert caught.value.line == len(text.splitlines())
 
 
 def test_a_cut_in_the_middle_of_a_table_is_refused(path: Path) -> None:

@@ -141,6 +141,12 @@ def test_a_table_that_is_cut_inside_a_character_keeps_its_encoding(encoding: str
     assert rows_of(read(cut)) == [(1, "a", "Ü1", 3), (2, "a", "Ü1", 4)]
 
 
+def test_a_lost_byte_in_the_middle_of_utf_16_is_no_truncated_last_line() -> None:
+    data = (HEADER + "".join(f"{k},a,b,3\n" for k in range(400))).encode("utf-16")
+    with pytest.raises(LogError):
+        read(data[:4001] + data[4002:])
+
+
 @pytest.mark.parametrize("marker", ["", "NaN", "n/a", "#DIV/0!", "-nan(ind)", "None", "timeout"])
 def test_markers_are_missing_values(marker: str) -> None:
     assert read(f"{HEADER}1,a,b,{marker}\n2,a,b,3\n").values("range") == [None, 3.0]
