@@ -250,7 +250,7 @@ class Priors:
     """Scale of the path-loss and RSSI offset priors, in dB. At 6, the RSSI at 1 m has a standard deviation of 11 dB."""
     bearing_offset: float = 0.1
     """Standard deviation of the offset of bearings, in radians."""
-    height_offset: float | None = None
+    height_offset: float = 0.0
     """Standard deviation of each robot's height offset, in meters. With 0, the reported heights are believed.
 
     Unless supplied, it is 1.5 for a robot that reports heights, and 0 for the others.
@@ -493,7 +493,7 @@ class Configuration:
 
 
 def _check_priors(priors: Priors) -> None:
-    if not 0 <= (priors.height_offset or 0.0) <= MAX_HEIGHT_SIGMA_M:
+    if not 0 <= priors.height_offset <= MAX_HEIGHT_SIGMA_M:
         raise ConfigurationError(f"`priors.height_offset` is {priors.height_offset:g}; {_HEIGHT_SIGMA_RULE}")
     for name, sigma in vars(priors).items():
         if name != "height_offset" and not 0 < sigma <= MAX_PRIOR:

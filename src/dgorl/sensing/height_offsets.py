@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, supplied_names
 from dgorl.measurements import WORLD
 
 USUAL_SIGMA_M = 1.5
@@ -18,9 +18,11 @@ def stated_sigma(configuration: Configuration, name: str) -> float | None:
     """Return the prior σ in meters that the settings give an offset, if any. It is zero for a name that is exempt."""
     if not configuration.calibration or name == WORLD or configuration.odometry.get(name) == "none":
         return 0.0
-    usual = 0.0 if name in configuration.beacons else configuration.priors.height_offset
-    own = configuration.devices.get(name, {}).get("height_offset_sigma")
-    return usual if own is None else own
+    if (own := configuration.devices.get(name, {}).get("height_offset_sigma")) is not None:
+        return own
+    if name in configuration.beacons:
+        return 0.0
+    return configuration.priors.height_offset if "priors.height_offset" in supplied_names(configuration) else None
 
 
 def offset_sigma(configuration: Configuration, name: str, *, has_heights: bool) -> float:

@@ -11,6 +11,7 @@ import pytest
 import dgorl
 from dgorl import Configuration, ConfigurationError, Height, Range, ReasonCode, Scenario, Status
 from dgorl.logs.log import in_order
+from dgorl.sensing.height_offsets import offset_sigma
 from dgorl.simulation.recording import record_motion
 from dgorl.simulation.world import move
 from dgorl.tools.calibration.heights import find_jumping
@@ -288,6 +289,12 @@ def test_the_doctor_finds_heights_that_point_down():
     for each, count in ((log, 0), (replace(log, measurements=tuple(down)), 1)):
         findings = check_heights(each, each.settings(OFFSETS))
         assert sum("the heights of r2 fall" in finding.what for finding in findings) == count
+
+
+def test_the_prior_of_the_offsets_reads_as_zero_but_only_a_supplied_zero_believes_the_heights():
+    assert Configuration().priors.height_offset == 0.0
+    assert offset_sigma(Configuration(), "r1", has_heights=True) == 1.5
+    assert offset_sigma(Configuration(**BELIEVED), "r1", has_heights=True) == 0.0
 
 
 def test_a_team_whose_only_drone_has_left_has_no_height_offsets():
