@@ -8,7 +8,7 @@ from functools import cache
 import numpy as np
 import pytest
 
-from dgorl import Localizer, Team, localize
+from dgorl import Localizer, ReasonCode, Team, localize
 from dgorl.estimate import Estimate
 from dgorl.estimator.pipeline import checkpoint_cache
 from dgorl.estimator.pipeline.algorithm_3 import advance
@@ -126,9 +126,7 @@ def test_a_shared_team_estimates_all_robots(log):
     for measurement in log.measurements:
         team.add(measurement)
     estimate = Localizer("r1", team=team).update(60.0)
-    assert not any(
-        peer.reason == "the peer is outside the neighborhood that this robot estimates" for peer in estimate.values()
-    )
+    assert not any(peer.reason_code is ReasonCode.OUTSIDE_NEIGHBORHOOD for peer in estimate.values())
 
 
 @pytest.mark.long
