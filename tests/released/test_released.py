@@ -50,27 +50,22 @@ DOCUMENTED = {
     ".errors": "DgorlError ConfigurationError MeasurementError LogError MissingExtraError",
     ".estimate": "Estimate PeerEstimate Status PeerHypothesis OptimizedGraph Edge TeamFormation FormationEdge "
     "TeamCalibration LearnedParameter ClockState",
-    ".evaluation.records": "LOCATED truth_at",
-    ".evaluation.theory.geometry": "median Bars bars bodies edge_information rank_of edge_ranks Geometry geometry",
-    ".evaluation.theory.information": "UnobservableMotion Excitation excited sharper measured "
-    "NewestPoseInformation TrajectorySampler",
-    ".evaluation.theory.structure": "Structure structure spanning_trees lemma_1",
     ".live.team_file": "TeamFile",
     ".live.transport.network": "Network",
     ".live.transport.transport": "GOSSIPED WATCHED Received Traffic",
     ".localizer": "Localizer",
     ".logs.log": "Log",
     ".measurements": "Odometry Displacement Rssi Range Bearing Height RelativePose known_at",
-    ".plotting.hypotheses": "draw_ellipse draw_hypotheses",
-    ".plotting.live": "draw draw_live Map",
-    ".plotting.style": "GREY STATUSES colors_of picture",
     ".protocol.journal.recompute": "recompute",
     ".replay": "localize Replay Tick",
     ".se2": "Array between compose exp rotation",
     ".simulation.recording": "simulate",
     ".simulation.scenario": "Scenario",
 }
-"""Every import that the README, the manual or the examples of a release showed, unless 0.12.0 had deprecated it."""
+"""The imports that the README, the manual or the examples showed.
+
+Those from ``evaluation`` and ``plotting`` are not promised, because only releases before 0.12.0 showed them.
+"""
 
 
 @pytest.fixture(params=RELEASES)
