@@ -35,7 +35,7 @@ def measure(options: Options) -> str:
     for span_m in SPANS_M:
         logs = [simulate(options.scenario(replace(TEAM, take_off_levels=span_m), seed)) for seed in seeds]
         for name, sigma in (("off", 0.0), ("on", None)):
-            priors = {"height_offset": sigma}
+            priors = {} if sigma is None else {"height_offset": sigma}
             teams = [run(log, "unknown", egos=log.robots[:1], priors=priors) for log in logs]
             update_ms = 1e3 * sum(team.tick_s[team.egos[0]].mean() for team in teams) / len(teams)
             pooled = figures([pair for team in teams for pair in team.between_robots()])
