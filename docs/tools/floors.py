@@ -19,6 +19,7 @@ DOCS = Path(__file__).parents[1]
 PAGE = DOCS / "guide" / "your-building.md"
 COMMAND = re.compile(r"^dgorl ((?:demo|plan) --floor office .*--out out/(\w+))$", re.MULTILINE)
 TABLE = re.compile(r"(?<=<!-- begin table: setups -->\n).*(?=<!-- end table -->)", re.DOTALL)
+SHOWN_ROWS = ("Route slowed", "Its 90 %", "Wall contacts", "Narrow passages", "Median error", "95 % of the errors")
 
 
 def run_command(arguments: str, name: str) -> dict[str, Any]:
@@ -35,7 +36,8 @@ def run_command(arguments: str, name: str) -> dict[str, Any]:
 def main() -> None:
     summaries = {name: run_command(arguments, name) for arguments, name in COMMAND.findall(PAGE.read_text("utf-8"))}
     setups = tabulate_setups(summaries["plan"]["setups"])
-    first, *others = (f"| {' | '.join(row)} |" for row in ([setups.title, *setups.header[1:]], *setups.rows))
+    rows = [row for row in setups.rows if row[0].startswith(SHOWN_ROWS)]
+    first, *others = (f"| {' | '.join(row)} |" for row in ([setups.title, *setups.header[1:]], *rows))
     table = "\n".join(["", first, "|---" * len(setups.header) + "|", *others, "", ""])
     PAGE.write_text(TABLE.sub(table, PAGE.read_text("utf-8")), encoding="utf-8")
 

@@ -15,6 +15,8 @@ from dgorl.logs import columns, layouts
 DOCS = Path(__file__).parents[1]
 PAGES = (*DOCS.glob("reference/*.md"), *DOCS.glob("method/*.md"))
 MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
+EXPLAINED_COLUMNS = re.compile(r"sigma|theta|d?y|q[yzw]|c[xyt]{2}|\w+_covariance\w+")
+"""The columns whose other names the manual gives as a rule."""
 GIVEN_UP = {
     Scope.SOURCE: "The trust in its fixes",
     Scope.ROBOT: "Its pose",
@@ -34,9 +36,9 @@ def column_rows() -> Iterator[tuple[str, str]]:
     yield "Column", "Other names"
     places = {layouts.TRANSMITTER: " in `rssi.csv`", layouts.RECEIVER: " in `rssi.csv`"}
     for column in dict.fromkeys(find_columns(tuple(vars(layouts).values()))):
-        # The names of `sigma` depend on the table, and the `theta` of GNSS has fewer. The page explains both.
-        is_special = column.name in ("sigma", "theta") and column is not layouts.THETA
-        if column.aliases and not is_special:
+        # The `theta` of GNSS has fewer names.
+        is_explained = EXPLAINED_COLUMNS.fullmatch(column.name) and column is not layouts.THETA
+        if column.aliases and not is_explained:
             yield f"`{column.name}`{places.get(column, '')}", as_code(column.aliases.split())
 
 

@@ -39,6 +39,10 @@ dwm3001cdk reads the CLI firmware of Qorvo's DWM3001CDK:
 Connect the driver to the initiator. An ID is a responder's address in hexadecimal. Start the session in a terminal
 first, as with `RESPF -MULTI -ADDR=1 -PADDR=0` on a responder and `INITF -MULTI -ADDR=0 -PADDR=[1,2]` on the initiator.
 
+With its UCI firmware, that board prints the address and the distance on two lines, which a copy of this driver must
+join. A REYAX RYUW122 measures only on request: write AT+ANCHOR_SEND for each peer in turn, and match the answer
++ANCHOR_RCV. An Ai-Thinker BU03 sends binary frames, so copy linktrack.py for it.
+
 A --pattern is a regular expression with the groups `id` and `range`. Both may be lists with commas. Without `id`, the
 position in the list is the ID. The bits of an optional hexadecimal `mask` say which entries are valid. The group
 `tag` holds the ID for --tag.
