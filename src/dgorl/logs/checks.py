@@ -11,9 +11,9 @@ from itertools import starmap
 from math import inf
 
 from dgorl.configuration import Configuration
-from dgorl.estimator.sensors.gyro import GyroFusion, build_context
+from dgorl.estimator.sensors.gyro import GyroFusion, build_context, split_motion
 from dgorl.logs.log import Log, in_order
-from dgorl.measurements import Bearing, Fix, Measurement, Movement, Odometry, Range, YawRate, known_at
+from dgorl.measurements import Bearing, Fix, Measurement, Movement, Range, YawRate, known_at
 from dgorl.sensing.clock_skew import correct_clock, find_clock_skews, skewed_clock
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
@@ -32,8 +32,7 @@ def with_checked_sensors(
     A scale of 0 means that the gyro is not used. ``assumed_mountings`` names the robots for which nothing showed which
     axis of the gyro points up.
     """
-    others = [m for m in log.measurements if type(m) is not Odometry]  # This is a small part of most logs.
-    present = {base_class(each) for each in set(map(type, others))}
+    present = {base_class(each) for each in set(map(type, log.measurements))}
     kept: Sequence[Measurement] = log.measurements
     skipped, faults = Counter(log.skipped), list(log.faults)
     constant_scales: dict[str, float] = {}
@@ -41,7 +40,7 @@ def with_checked_sensors(
     if YawRate in present:
         kept, constant_scales = _with_checked_gyros(kept, configuration, assumed_mountings, rejected, faults)
         skipped.update(f"sample of the faulty gyro of {m.robot}" for m in rejected)
-    if any(isinstance(m, Range) and m.nlos_probability for m in others):
+    if any(isinstance(m, Range) and m.nlos_probability for m in log.measurements):
         kept, stuck_flags = without_stuck_flags(kept)
         faults += stuck_flags
     if Fix in present and (in_degrees := find_fixes_in_degrees(kept)):
@@ -70,30 +69,21 @@ def _with_checked_gyros(
     assumed_mountings: Collection[str],
     rejected: list[YawRate],
     faults: list[SensorFault],
-) -> tuple[list[Measurement], dict[str, float]]:
+) -> tuple[Sequence[Measurement], dict[str, float]]:
     """Return the corrected measurements and the constant gyro scales. Add to ``rejected`` and ``faults``."""
     corrector = Corrector(configuration)  # The estimator will see the corrected data, so those are checked.
     corrected = in_order(corrector.apply_all(measurements)) if configuration.corrections else measurements
     team = cache(lambda: CollectedData(configuration, corrected))
-    fusions = {
-        robot: GyroFusion(build_context(configuration, robot, team, is_mounting_assumed=robot in assumed_mountings))
-        for robot in sorted({m.robot for m in measurements if isinstance(m, YawRate)})
-    }
-    scales = {robot: [(-inf, 1.0)] for robot in fusions}
-    for m in corrected:
-        if isinstance(m, YawRate):
-            fusions[m.robot].add(m)
-        elif isinstance(m, Movement) and m.robot in fusions:
-            fusions[m.robot].fuse(m)
-            check = fusions[m.robot].state.check
-            if check.scale != scales[m.robot][-1][1]:
-                scales[m.robot] = [
-                    *(old for old in scales[m.robot] if old[0] < check.since),
-                    (check.since, check.scale),
-                ]
-    for robot, fusion in fusions.items():
-        if fusion.state.stuck is not None and not fusion.state.run.changes:
-            scales[robot] = [(-inf, 0.0)]
+    samples, steps = split_motion(corrected)
+    scales = {}
+    for robot in sorted(samples if corrected is measurements else split_motion(measurements)[0]):
+        fusion = GyroFusion(build_context(configuration, robot, team, is_mounting_assumed=robot in assumed_mountings))
+        fusion.extend(samples[robot])
+        scales[robot] = _find_scales(fusion, steps[robot])
+        faults += fusion.state.faults(robot)
+    constant_scales = {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}
+    if all(constant_scales.get(robot) == 1.0 for robot in scales):
+        return measurements, constant_scales
     kept = list[Measurement]()
     for m in measurements:
         if isinstance(m, YawRate):
@@ -105,5 +95,14 @@ def _with_checked_gyros(
                 kept.append(m if scale == 1.0 else replace(m, yaw_rate=scale * m.yaw_rate))
         else:
             kept.append(m)
-    faults += (fault for robot, fusion in fusions.items() for fault in fusion.state.faults(robot))
-    return kept, {robot: own[0][1] for robot, own in scales.items() if len(own) == 1}
+    return kept, constant_scales
+
+
+def _find_scales(fusion: GyroFusion, steps: Sequence[Movement]) -> list[tuple[float, float]]:
+    """Fuse a robot's odometry. Return each scale of its gyro after the time in seconds from which it holds."""
+    scales = [(-inf, 1.0)]
+    state = fusion.state
+    for _ in fusion.fuse_all(steps):
+        if (check := state.check).scale != scales[-1][1]:
+            scales = [*(old for old in scales if old[0] < check.since), (check.since, check.scale)]
+    return [(-inf, 0.0)] if state.stuck is not None and not state.run.changes else scales

@@ -230,9 +230,9 @@ def in_order(measurements: Iterable[Measurement]) -> tuple[Measurement, ...]:
     order = np.argsort(stamps, kind="stable")
     stamps, ordered = stamps[order], given[order]
     # Full sort keys are slow and large, so only those ties get them that may be in the wrong order.
-    tied, movements = np.flatnonzero(stamps[:-1] == stamps[1:]), (Odometry, Displacement)
+    tied, by_robot = np.flatnonzero(stamps[:-1] == stamps[1:]), (Odometry, Displacement, YawRate)
     is_unsure = [
-        not (type(a) is type(b) and type(a) in movements and a.robot < b.robot)
+        not (type(a) is type(b) and type(a) in by_robot and a.robot < b.robot)
         for a, b in zip(ordered[tied].tolist(), ordered[tied + 1].tolist(), strict=True)
     ]
     unsure = np.unique(stamps[tied[is_unsure]])

@@ -25,6 +25,7 @@ from dgorl.logs.text import Row
 from dgorl.measurements import BODY_ORIGIN, SMALLEST_SIGMA, Bearing, Height, Measurement, RelativePose, Scalar, YawRate
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import Kind, relative_position
+from dgorl.sensing.measurement_arrays import yaw_rates_from_columns
 from dgorl.sensing.screening import invalid_value
 
 _DEFAULT_POSE_SIGMA = 0.1
@@ -83,11 +84,15 @@ def heights(table: Table, report: ReadReport) -> Iterator[Height]:
     return (table.row(index).make(Height, *values) for index, values in enumerate(rows))
 
 
-def yaw_rates(table: Table, report: ReadReport) -> Iterator[YawRate]:
-    """Yield the gyro samples of a table."""
+def yaw_rates(table: Table, report: ReadReport) -> list[YawRate]:
+    """Return the gyro samples of a table."""
     table = table.complete(["yaw_rate"], report)
-    rows = zip(*map(table.values, ("robot", "t", "yaw_rate")), strict=True)
-    return (table.row(index).make(YawRate, *values) for index, values in enumerate(rows))
+    robots, stamps, rates = table.values("robot"), table.numbers["t"], table.numbers["yaw_rate"]
+
+    def construct(k: int) -> YawRate:
+        return table.row(k).make(YawRate, robots[k], float(stamps[k]), float(rates[k]))
+
+    return yaw_rates_from_columns(robots, stamps, rates, construct)
 
 
 def altitudes(table: Table, report: ReadReport) -> Iterator[Altitude]:

@@ -131,7 +131,7 @@ class Window(Struct, frozen=True):
         chord = self.chord + later.chord
         wheels = self.wheels + later.wheels
         used = self.used + later.used
-        peak_rate = max(self.peak_rate, later.peak_rate)
+        peak_rate = later.peak_rate if later.peak_rate > self.peak_rate else self.peak_rate
         variance = self.stated_variance + later.stated_variance
         return Window(self.start, later.end, chord, wheels, gyro, used, self.presumed_scale, peak_rate, variance)
 

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import cmath
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from itertools import accumulate
+from itertools import accumulate, groupby
 from math import inf, pi, remainder, sqrt, tau
+from operator import attrgetter, itemgetter
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -22,11 +24,12 @@ from dgorl.estimator.sensors.odometry import motion_settings, presumed_turn_scal
 from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
-from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Movement, Odometry, YawRate
+from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Measurement, Movement, Odometry, YawRate
 from dgorl.sensing.disagreement import DISAGREEMENT, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
 from dgorl.sensing.gyro_doubt import FASTEST_LOST_RATE, GyroDoubt, disagreement_fault
+from dgorl.sensing.measurement_arrays import with_gyro_rate
 from dgorl.sensing.rest import is_parked
 from dgorl.sensing.stuck_gyro import GyroRun
 from dgorl.sensing.witness import TeamData
@@ -81,6 +84,10 @@ class GyroModel:
 
 GYRO = GyroModel()
 _NO_SAMPLE = (-inf, 0.0)
+_BIAS_WALK_VARIANCE = GYRO.bias_walk**2
+_SHORTEST_WINDOW_S = CHECK.window_s - 1e-3
+_STAMP = itemgetter(0)
+_STAMP_AND_RATE = attrgetter("stamp", "yaw_rate")
 
 PARAMETERS = {
     "gyro_scale": ParameterModel(odds=10.0),
@@ -127,11 +134,12 @@ class Rotation(Struct, frozen=True):
 _NO_ROTATION = Rotation()
 
 
-class GyroState(Struct, frozen=True):
+class GyroState(Struct):
     """The estimated bias of one gyro in rad/s and its variance, and how its turns compare with the odometry's.
 
     ``measured`` and ``reported`` are the sums of the heading changes according to the gyro and to the odometry,
-    weighted by the gyro's turn rate. Times are in seconds. It and its parts are structs, which copy quickly.
+    weighted by the gyro's turn rate. Times are in seconds. Fusion changes it in place. Its parts are immutable, so
+    a shallow copy is a snapshot.
     """
 
     bias: float = 0.0
@@ -179,18 +187,20 @@ class GyroState(Struct, frozen=True):
         """Whether the robot stands although the heading of its odometry changes."""
         return self.still_s >= GYRO.creep_s and 0.0 < abs(self.still_turn) < GYRO.creep_rate * self.still_s
 
-    def after_kidnapping(self) -> GyroState:
-        """Return the state without what was learned while the robot may have been carried."""
-        if self.undisturbed is None:
-            return revise(self, unreported_turn=0.0)
-        return revise(self.restored(), unreported_turn=0.0, window=None, check=self.check._replace(windows=()))
+    def note_kidnapping(self) -> None:
+        """Discard what was learned while the robot may have been carried."""
+        self.unreported_turn = 0.0
+        if self.undisturbed is not None:
+            self.restore()
+            self.window = None
+            self.check = self.check._replace(windows=())
 
-    def restored(self) -> GyroState:
-        """Return the state with the ``undisturbed`` values."""
+    def restore(self) -> None:
+        """Return to the ``undisturbed`` values."""
         assert self.undisturbed is not None
-        bias, variance, measured, reported, *_ = astuple(self.undisturbed)
-        state = revise(self, bias=bias, variance=variance, measured=measured, reported=reported)
-        return revise(state, rotation=_NO_ROTATION, undisturbed=None)
+        self.bias, self.variance, self.measured, self.reported, *_ = astuple(self.undisturbed)
+        self.rotation = _NO_ROTATION
+        self.undisturbed = None
 
     def faults(self, robot: str) -> list[SensorFault]:
         """Return what the checks have found."""
@@ -235,6 +245,20 @@ def build_context(
     return Context(motion, team, is_mounting_assumed, presumed_turn_scale(configuration, robot))
 
 
+def split_motion(
+    measurements: Iterable[Measurement],
+) -> tuple[defaultdict[str, list[YawRate]], defaultdict[str, list[Movement]]]:
+    """Return the gyro samples and the odometry of each robot, in their given order."""
+    samples = defaultdict[str, list[YawRate]](list)
+    steps = defaultdict[str, list[Movement]](list)
+    for m in measurements:
+        if isinstance(m, YawRate):
+            samples[m.robot].append(m)
+        elif isinstance(m, (Odometry, Displacement)):
+            steps[m.robot].append(m)
+    return samples, steps
+
+
 class GyroFusion:
     """Checks one robot's yaw rates and fuses them into its odometry.
 
@@ -252,97 +276,149 @@ class GyroFusion:
         if self._samples[index : index + 1] != [pair]:
             insort(self._samples, pair, index)
 
+    def extend(self, samples: Iterable[YawRate]) -> None:
+        """Store many samples, as :meth:`add` does."""
+        pairs = [*self._samples, *map(_STAMP_AND_RATE, samples)]
+        self._samples = [pair for pair, _ in groupby(sorted(pairs))]
+
     def fuse(self, odometry: Movement) -> Movement:
         """Return the odometry with its heading change replaced by the gyro's, and discard the used samples."""
-        fused, self.state = fuse_odometry(odometry, self._samples, self.state, self._context)
+        fused = fuse_odometry(odometry, self._samples, self.state, self._context)
         del self._samples[: max(bisect_right(self._samples, (odometry.end,)) - 1, 0)]
         return fused
 
+    def fuse_all(self, steps: Iterable[Movement]) -> Iterator[Movement]:
+        """Yield the fused steps of a recording, whose samples have all been added. The samples are kept."""
+        for step in steps:
+            yield fuse_odometry(step, self._samples, self.state, self._context)
+
     def note_kidnapping(self) -> None:
         """Discard what was learned while the robot was carried. A new epoch in the odometry has the same effect."""
-        self.state = self.state.after_kidnapping()
+        self.state.note_kidnapping()
+
+
+class _Step(Struct, gc=False):
+    """An odometry measurement with its duration in seconds, and the results of ``_chord`` and ``_turn``."""
+
+    odometry: Movement
+    duration: float
+    chord: complex
+    turn: float
+    heading_variance: float
+    """The variance in rad² that the odometry states for its turn, or 0."""
 
 
 def fuse_odometry(
     odometry: Movement, samples: list[tuple[float, float]], state: GyroState, context: Context
-) -> tuple[Movement, GyroState]:
+) -> Movement:
     """Replace the turn of one odometry measurement by the gyro's, unless the checks distrust the gyro.
 
     ``samples`` are sorted (timestamp, yaw rate) pairs. Only samples before the end of the measurement are used.
+    ``state`` is advanced to that end.
     """
     start, end = odometry.start, odometry.end
     if odometry.epoch != state.epoch:
-        state = revise(state.after_kidnapping(), epoch=odometry.epoch)
+        state.note_kidnapping()
+        state.epoch = odometry.epoch
     if context.motion.stays_when_off and start - state.reached > MAX_ODOMETRY_GAP_S:
-        state = revise(state, variance=GYRO.turn_on_bias**2)  # The gyro was switched off too.
+        state.variance = GYRO.turn_on_bias**2  # The gyro was switched off too.
     if state.breaks:
         odometry = replace(odometry, epoch=after_breaks(odometry.epoch, state.breaks))
     if odometry.gyro_aided:
-        return odometry, state
-    first = bisect_left(samples, (start,))
-    own = samples[first : bisect_left(samples, (end,), first)]
+        return odometry
+    first = last = bisect_left(samples, start, key=_STAMP)
+    while last < len(samples) and samples[last][0] < end:
+        last += 1
+    own = samples[first:last]
     raw = _mean_rate(samples[first - 1] if first else _NO_SAMPLE, own, start, end)
-    if raw is None and state.first == inf:
-        return odometry, state
     if state.first == inf:
-        state = revise(state, rested_at=inf)
+        if raw is None:
+            return odometry
+        state.rested_at = inf
     if start < state.first:
-        state = revise(state, first=start)
-    state = revise(state, variance=state.variance + GYRO.bias_walk**2 * (end - start))
+        state.first = start
+    return _fuse(_as_step(odometry), own, raw, state, context)
+
+
+def _as_step(odometry: Movement) -> _Step:
+    duration = odometry.end - odometry.start
+    if isinstance(odometry, Odometry):
+        return _Step(odometry, duration, complex(odometry.v * duration), odometry.omega * duration, 0.0)
+    stated = odometry.covariance[5] if odometry.covariance else 0.0
+    return _Step(odometry, duration, _chord(odometry), _turn(odometry), stated)
+
+
+def _fuse(
+    step: _Step, own: list[tuple[float, float]], raw: float | None, state: GyroState, context: Context
+) -> Movement:
+    """Fuse a step with its ``own`` samples, whose mean is ``raw`` in rad/s, or None in a dropout."""
+    odometry, duration = step.odometry, step.duration
+    state.variance += _BIAS_WALK_VARIANCE * duration
     rate, missed = None, 0.0
     if raw is not None:
-        state, missed = _watch_for_repeats(odometry, own, state.scale * raw - state.bias, state, context)
+        missed = _watch_for_repeats(step, own, state.scale * raw - state.bias, state, context)
         if not state.run.is_stuck:
-            state = _revoke_false_bias(odometry, state.scale * raw, state)
-            state, rate = _measure_bias(odometry, state.scale * raw - state.bias, state)
-            state, rate = _drop_creep(odometry, rate, state)
-            state, rate = _catch_up(end - start, rate, state)
+            if state.undisturbed is not None:
+                _revoke_false_bias(step, state.scale * raw, state.undisturbed, state)
+            rate = _measure_bias(step, state.scale * raw - state.bias, state)
+            rate = _drop_creep(step, rate, state)
+            if state.unreported_turn:
+                rate = _catch_up(duration, rate, state)
     if not state.check.scale or abs(rate or 0.0) > GYRO.impossible_rate * context.motion.maximum_turn_rate:
         fused = odometry
     elif rate is None:
         fused = _during_dropout(odometry, state, missed, context.motion)
     elif isinstance(odometry, Odometry):
-        fused = Odometry(odometry.robot, start, end, odometry.v, rate, odometry.epoch, True)
+        fused = with_gyro_rate(odometry, rate)
     else:
-        fused = _turned(odometry, rate * (end - start), _with_gyro_noise(odometry.covariance, end - start, rate))
-    fused, state = _cover_hidden_turn(fused, state)
-    return _compare(odometry, fused, rate, state, context)
+        fused = _turned(odometry, rate * duration, _with_gyro_noise(odometry.covariance, duration, rate))
+    if state.undisturbed is not None or state.hidden.difference:
+        fused = _cover_hidden_turn(fused, state)
+    return _compare(step, fused, rate, state, context)
 
 
 def _watch_for_repeats(
-    odometry: Movement, samples: list[tuple[float, float]], rate: float, state: GyroState, context: Context
-) -> tuple[GyroState, float]:
-    """Follow the runs of equal samples. Also return the turn in radians that a newly stuck gyro missed before."""
-    run, duration, turn = state.run.extended(samples), odometry.end - odometry.start, _turn(odometry)
-    if not run.is_suspect:
-        kept = GYRO.ratio_memory / max(state.measured, GYRO.ratio_memory)
-        measured = kept * state.measured + rate * rate * duration
-        reported = kept * state.reported + rate * turn
-        return revise(state, run=run, measured=measured, reported=reported), 0.0
+    step: _Step, samples: list[tuple[float, float]], rate: float, state: GyroState, context: Context
+) -> float:
+    """Follow the runs of equal samples. Return the turn in radians that a newly stuck gyro missed before."""
+    run = state.run = state.run.extended(samples)
+    if not (run.equal.repeats and run.is_suspect):
+        kept = GYRO.ratio_memory / state.measured if state.measured > GYRO.ratio_memory else 1.0
+        state.measured = kept * state.measured + rate * rate * step.duration
+        state.reported = kept * state.reported + rate * step.turn
+        return 0.0
     # A noisy gyro may have saturated in its very first turn, whereas an ideal one shows the ratio at once.
     ratio = _wheel_ratio(state, GYRO.least_turning if run.is_noisy else GYRO.least_turning / 5)
     presumed = context.motion.angular_scale
     scales = [ratio] if ratio else [presumed, presumed / context.presumed_scale]
-    wheel_rate = min((scale * turn / duration for scale in scales), key=lambda each: abs(each - rate))
-    compared = run.compared(odometry.end, duration, rate, wheel_rate)
-    if not compared.is_stuck:
-        return revise(state, run=compared), 0.0
-    stuck = run.since if state.stuck is None else state.stuck[0], compared
-    return revise(state, run=compared, stuck=stuck), 0.0 if run.is_stuck else run.excess
+    wheel_rate = min((scale * step.turn / step.duration for scale in scales), key=lambda each: abs(each - rate))
+    state.run = run.compared(step.odometry.end, step.duration, rate, wheel_rate)
+    if not state.run.is_stuck:
+        return 0.0
+    state.stuck = run.since if state.stuck is None else state.stuck[0], state.run
+    return 0.0 if run.is_stuck else run.excess
 
 
-def _drop_creep(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
+def _drop_creep(step: _Step, rate: float, state: GyroState) -> float:
     """Return a rate of zero while a heading from an IMU only creeps. Otherwise return the ``rate`` in rad/s.
 
     No bias is measured meanwhile, because a real turn that is as slow would spoil all later ones.
     """
-    duration = odometry.end - odometry.start
-    has_travel = abs(_chord(odometry)) >= GYRO.stationary_speed * duration
-    noise = GYRO.stationary_sigmas * GYRO.noise_density / sqrt(duration)
-    if has_travel or max(abs(rate), abs(_turn(odometry)) / duration) > GYRO.creep_rate + 2 * noise:
-        return revise(state, still_s=0.0, still_turn=0.0) if state.still_s else state, rate
-    state = revise(state, still_s=state.still_s + duration, still_turn=state.still_turn + _turn(odometry))
-    return state, 0.0 if state.is_creeping else rate
+    duration = step.duration
+    if abs(step.chord) < GYRO.stationary_speed * duration:
+        noise = GYRO.stationary_sigmas * GYRO.noise_density / sqrt(duration)
+        if max(abs(rate), abs(step.turn) / duration) <= GYRO.creep_rate + 2 * noise:
+            state.still_s += duration
+            state.still_turn += step.turn
+            return 0.0 if state.is_creeping else rate
+    state.still_s = state.still_turn = 0.0
+    return rate
+
+
+def _is_parked(step: _Step) -> bool:
+    """Return whether the wheels rest. A robot that clearly travels spares the exact test."""
+    is_slow = abs(step.chord) < 2 * GYRO.stationary_speed * step.duration
+    return is_slow and is_parked(step.odometry, GYRO.stationary_speed)
 
 
 def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool:
@@ -350,55 +426,72 @@ def _fits_standstill(rate: float, bias_variance: float, duration: float) -> bool
     return rate**2 <= GYRO.stationary_sigmas**2 * (bias_variance + GYRO.noise_density**2 / duration)
 
 
-def _revoke_false_bias(odometry: Movement, raw: float, state: GyroState) -> GyroState:
+def _revoke_false_bias(step: _Step, raw: float, before: Undisturbed, state: GyroState) -> None:
     """Return to the earlier bias if a rotation has passed for a new one, and has now ended. ``raw`` is in rad/s."""
-    before = state.undisturbed
-    if before is None or not before.hidden_s:
-        return state
-    revoked = revise(state.restored(), unreported_turn=state.unreported_turn + before.hidden_turn)
-    if not is_parked(odometry, GYRO.stationary_speed):
-        # The first steps of a moving robot may repeat a pose, which is no standstill.
-        return revoked if odometry.start - state.first < DISAGREEMENT.least_s else state
-    duration = odometry.end - odometry.start
-    is_nearer = abs(raw - before.bias) < abs(raw - state.bias)
-    if is_nearer and _fits_standstill(raw - before.bias, before.variance, duration):
-        return revoked
-    if before.hidden_s > GYRO.longest_rotation_s:
-        return revise(state, undisturbed=None)
-    hidden_turn = before.hidden_turn + (state.bias - before.bias) * duration
-    return revise(state, undisturbed=revise(before, hidden_s=before.hidden_s + duration, hidden_turn=hidden_turn))
-
-
-def _measure_bias(odometry: Movement, rate: float, state: GyroState) -> tuple[GyroState, float]:
-    """Update the bias if the robot is stationary. Also return the turn rate to use, in rad/s."""
-    duration = odometry.end - odometry.start
-    before = state.undisturbed
-    variance = state.variance + GYRO.noise_density**2 / duration
-    is_at_rest = _fits_standstill(rate, state.variance, duration)
-    may_turn = not is_at_rest and (rate * duration) ** 2 <= _heading_variance(odometry)
-    if may_turn or not is_parked(odometry, GYRO.stationary_speed):
-        if before is not None:
-            before = revise(before, driven_s=before.driven_s + duration, hidden_turn=0.0)
-            state = revise(state, undisturbed=before if before.driven_s < GYRO.kidnapping_s else None)
-        return revise(state, rotation=_NO_ROTATION) if state.rotation.seconds else state, rate
+    if not before.hidden_s:
+        return
+    is_at_rest = _is_parked(step)
     if is_at_rest:
-        if state.rotation.seconds:  # The wheels have missed that rotation, so it says nothing about their scale.
-            state = revise(state, measured=max(state.measured - state.rotation.measured, 0.0), rotation=_NO_ROTATION)
-        gain = state.variance / variance
-        bias = state.bias + gain * rate
-        rested_at = min(state.rested_at, odometry.end)
-        return revise(state, bias=bias, variance=state.variance * (1 - gain), rested_at=rested_at), 0.0
+        is_nearer = abs(raw - before.bias) < abs(raw - state.bias)
+        has_ended = is_nearer and _fits_standstill(raw - before.bias, before.variance, step.duration)
+    else:  # The first steps of a moving robot may repeat a pose, which is no standstill.
+        has_ended = step.odometry.start - state.first < DISAGREEMENT.least_s
+    if has_ended:
+        state.restore()
+        state.unreported_turn += before.hidden_turn
+    elif is_at_rest and before.hidden_s > GYRO.longest_rotation_s:
+        state.undisturbed = None
+    elif is_at_rest:
+        hidden_turn = before.hidden_turn + (state.bias - before.bias) * step.duration
+        state.undisturbed = revise(before, hidden_s=before.hidden_s + step.duration, hidden_turn=hidden_turn)
+
+
+def _measure_bias(step: _Step, rate: float, state: GyroState) -> float:
+    """Update the bias if the robot is stationary. Return the turn rate to use, in rad/s."""
+    duration = step.duration
+    if _is_parked(step):
+        if _fits_standstill(rate, state.variance, duration):
+            _update_bias(step, rate, state)
+            return 0.0
+        if (rate * duration) ** 2 > step.heading_variance:
+            return _follow_rotation(step, rate, state)
+    if (before := state.undisturbed) is not None:
+        before = revise(before, driven_s=before.driven_s + duration, hidden_turn=0.0)
+        state.undisturbed = before if before.driven_s < GYRO.kidnapping_s else None
+    state.rotation = _NO_ROTATION
+    return rate
+
+
+def _update_bias(step: _Step, rate: float, state: GyroState) -> None:
+    """Correct the bias by the ``rate`` in rad/s that remains while the robot rests."""
+    if state.rotation.seconds:  # The wheels have missed that rotation, so it says nothing about their scale.
+        state.measured = max(state.measured - state.rotation.measured, 0.0)
+        state.rotation = _NO_ROTATION
+    gain = state.variance / (state.variance + GYRO.noise_density**2 / step.duration)
+    state.bias += gain * rate
+    state.variance *= 1 - gain
+    state.rested_at = min(state.rested_at, step.odometry.end)
+
+
+def _follow_rotation(step: _Step, rate: float, state: GyroState) -> float:
+    """Take a ``rate`` in rad/s beside resting wheels for a rotation or for a new bias. Return the turn rate to use."""
+    duration = step.duration
     was_measured = state.rested_at < inf
-    before = before or Undisturbed(
+    before = state.undisturbed or Undisturbed(
         state.bias, state.variance, state.measured, state.reported, was_measured=was_measured
     )
     before = revise(before, driven_s=0.0)
-    if odometry.start == state.first or _is_new_bias(rate, state):
-        before = revise(before, hidden_s=before.hidden_s + duration, hidden_turn=before.hidden_turn + rate * duration)
-        state = revise(state, bias=state.bias + rate, variance=GYRO.turn_on_bias**2, measured=0.0, reported=0.0)
-        return revise(state, undisturbed=before), 0.0
-    rotation = state.rotation.extended(rate, duration, GYRO.stationary_sigmas * sqrt(variance))
-    return revise(state, undisturbed=before, rotation=rotation), rate
+    if step.odometry.start == state.first or _is_new_bias(rate, state):
+        hidden_turn = before.hidden_turn + rate * duration
+        state.undisturbed = revise(before, hidden_s=before.hidden_s + duration, hidden_turn=hidden_turn)
+        state.bias += rate
+        state.variance = GYRO.turn_on_bias**2
+        state.measured = state.reported = 0.0
+        return 0.0
+    noise = GYRO.stationary_sigmas * sqrt(state.variance + GYRO.noise_density**2 / duration)
+    state.undisturbed = before
+    state.rotation = state.rotation.extended(rate, duration, noise)
+    return rate
 
 
 def _is_new_bias(rate: float, state: GyroState) -> bool:
@@ -412,67 +505,82 @@ def _is_new_bias(rate: float, state: GyroState) -> bool:
     return is_plausible and state.rotation.steady_s >= GYRO.coasting_s
 
 
-def _cover_hidden_turn(fused: Movement, state: GyroState) -> tuple[Movement, GyroState]:
+def _cover_hidden_turn(fused: Movement, state: GyroState) -> Movement:
     """Widen a step's heading by the turn that a new bias may have hidden."""
     before = state.undisturbed
     turn = before.hidden_turn if before is not None and before.was_measured else 0.0
     if not turn and not state.hidden.difference:
-        return fused, state
+        return fused
     seconds = fused.end - fused.start
     hidden, variance = Disagreement(turn, state.hidden.seconds + seconds, state.hidden.covered).cover()
-    state = revise(state, hidden=hidden if turn else Disagreement())
+    state.hidden = hidden if turn else Disagreement()
     if variance <= 0.0:
-        return fused, state
-    doubt = revise(state.doubt, since=min(state.doubt.since, fused.end - hidden.seconds))
-    return _widened(fused, variance), revise(state, doubt=doubt)
+        return fused
+    state.doubt = revise(state.doubt, since=min(state.doubt.since, fused.end - hidden.seconds))
+    return _widened(fused, variance)
 
 
-def _catch_up(duration: float, rate: float, state: GyroState) -> tuple[GyroState, float]:
-    """Add a part of the turn that has passed for a bias to a step's ``rate`` in rad/s."""
-    if not state.unreported_turn:
-        return state, rate
+def _catch_up(duration: float, rate: float, state: GyroState) -> float:
+    """Return a step's ``rate`` in rad/s with a part of the turn that has passed for a bias."""
     most = GYRO.catch_up_rate * duration
     turn = min(max(state.unreported_turn, -most), most)
-    return revise(state, unreported_turn=state.unreported_turn - turn), rate + turn / duration
+    state.unreported_turn -= turn
+    return rate + turn / duration
 
 
-def _compare(
-    odometry: Movement, fused: Movement, rate: float | None, state: GyroState, context: Context
-) -> tuple[Movement, GyroState]:
-    """Pass one step to the comparison with the wheels, and apply a new scale of the gyro from the next step on."""
-    check = state.check
-    presumed = context.motion.angular_scale * _turn(odometry)
-    wheels = 0.0 if state.is_creeping else presumed / context.presumed_scale
-    gyro = None if rate is None else rate * (odometry.end - odometry.start) / state.scale
+def _compare(step: _Step, fused: Movement, rate: float | None, state: GyroState, context: Context) -> Movement:
+    """Add one step to the window in which the gyro is compared with the wheels, and judge that once it is full."""
+    odometry, earlier = step.odometry, state.window
+    presumed = context.motion.angular_scale * step.turn
+    wheels = 0.0 if state.still_turn and state.is_creeping else presumed / context.presumed_scale
+    gyro = None if rate is None else rate * step.duration / state.scale
     used = presumed if fused is odometry else _turn(fused)
-    motion = _chord(odometry), wheels, gyro, used, context.presumed_scale
-    window = Window(odometry.start, odometry.end, *motion, abs(rate or 0.0), _heading_variance(odometry))
-    if window.start - state.reached > MAX_ODOMETRY_GAP_S:
-        state = revise(state, check=(check := check._replace(windows=())))
-    elif state.window is not None:
-        window = state.window.joined(window)
+    peak_rate = abs(rate or 0.0)
+    window = Window(
+        odometry.start, odometry.end, step.chord, wheels, gyro, used, context.presumed_scale, peak_rate,
+        step.heading_variance,
+    )  # fmt: skip
+    if window.start - (state.reached if earlier is None else earlier.end) > MAX_ODOMETRY_GAP_S:
+        state.check = state.check._replace(windows=())
+    elif earlier is not None:
+        window = earlier.joined(window)
     # Wheels that stand while the gyro turns may be frozen. Their window then also takes the steps that catch up.
     if 0.0 < state.rotation.seconds < GYRO.coasting_s:
-        state = revise(state, coasted_until=window.end)
-    if window.end - max(window.start, state.coasted_until) < CHECK.window_s - 1e-3:
-        return fused, revise(state, window=window)
-    new = check.after(window, odometry.robot, context, is_noisy=state.run.is_noisy)
-    doubt, variance = state.doubt.after(new)
-    state = revise(state, window=None, check=new, doubt=doubt)
+        state.coasted_until = window.end
+    began = window.start if window.start > state.coasted_until else state.coasted_until
+    if window.end - began < _SHORTEST_WINDOW_S:
+        state.window = window
+        return fused
+    state.window = None
+    check = state.check
+    state.check = check.after(window, odometry.robot, context, is_noisy=state.run.is_noisy)
+    state.doubt, variance = state.doubt.after(state.check)
     if variance:
         fused = _widened(fused, variance)
-    if new.scale == check.scale:
-        return fused, state
-    scale = new.scale or state.scale
-    bias, variance = state.bias * scale / state.scale, GYRO.turn_on_bias**2
-    state = revise(state, scale=scale, bias=bias, variance=variance, measured=0.0, reported=0.0, undisturbed=None)
-    before = (*check.windows, window)[-len(new.windows) :]
-    errors = list(map(abs, accumulate(a.used - b.used for a, b in zip(new.windows, before, strict=True))))
+    if state.check.scale == check.scale:
+        return fused
+    error = _change_scale(state, (*check.windows, window))
+    return _uncertain(odometry, used, min(error, pi)) if error > DISAGREEMENT.least_rad else fused
+
+
+def _change_scale(state: GyroState, before: tuple[Window, ...]) -> float:
+    """Apply the check's new scale from the next step on. ``before`` holds the windows as they were passed on.
+
+    Returns the error of the heading in radians that the last step must state, which is 0 if a new epoch begins.
+    """
+    windows = state.check.windows
+    scale = state.check.scale or state.scale
+    state.bias = state.bias * scale / state.scale
+    state.scale = scale
+    state.variance = GYRO.turn_on_bias**2
+    state.measured = state.reported = 0.0
+    state.undisturbed = None
+    pairs = zip(windows, before[-len(windows) :], strict=True)
+    errors = list(map(abs, accumulate(a.used - b.used for a, b in pairs)))
     if CHECK.window_s * sum(error > DISAGREEMENT.least_rad for error in errors) > GYRO.longest_doubt_s:
-        return fused, revise(state, breaks=state.breaks + 1)
-    if errors[-1] > DISAGREEMENT.least_rad:
-        return _uncertain(odometry, used, min(errors[-1], pi)), state
-    return fused, state
+        state.breaks += 1
+        return 0.0
+    return errors[-1]
 
 
 def _with_gyro_noise(stated: Covariance | None, duration: float, rate: float) -> Covariance | None:
@@ -515,11 +623,6 @@ def _widened(fused: Movement, variance: float) -> Displacement:
     if isinstance(fused, Displacement) and fused.covariance is not None:
         return replace(fused, covariance=(*fused.covariance[:5], fused.covariance[5] + variance))
     return _uncertain(fused, _turn(fused), sqrt(variance))
-
-
-def _heading_variance(odometry: Movement) -> float:
-    """Return the variance in rad² that odometry states for its turn, or 0."""
-    return odometry.covariance[5] if isinstance(odometry, Displacement) and odometry.covariance else 0.0
 
 
 def _turned(odometry: Movement, turn: float, covariance: Covariance | None) -> Displacement:

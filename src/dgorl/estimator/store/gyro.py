@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass
 from math import inf, isnan, nextafter
 from operator import attrgetter
@@ -20,14 +21,17 @@ from dgorl.sensing.trajectory import Distance
 
 _Key = tuple[float, ...]
 _UNSTATED = (inf,) * 6
+_ROWS_PER_SNAPSHOT = 10
+"""A state takes several times the memory of a row, so late data repeats the fusion of up to this many more rows."""
+_STAMP_AND_RATE = attrgetter("stamp", "yaw_rate")
+_START = attrgetter("start")
+_ROWS = attrgetter("rows")
 
 
-class _Fused(Struct, frozen=True):
-    """One odometry measurement before and after fusion, and the gyro state after it."""
+class _Snapshot(Struct):
+    """The gyro's state after the first ``rows`` of odometry."""
 
-    key: _Key
-    raw: Movement
-    fused: Movement
+    rows: int
     state: GyroState
 
 
@@ -44,17 +48,15 @@ class GyroRecord:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._samples: list[tuple[float, float]] = []
-        self._rows: list[_Fused] = []
-        self._initial = GyroState()
-        self._open: dict[_Key, Movement] = {}
+        self._raw: list[Movement] = []
+        self._fused: list[Movement] = []
+        self._snapshots = [_Snapshot(0, GyroState())]
+        self.state = GyroState()
+        """The state after the newest odometry."""
+        self._open: list[Movement] = []
         """The odometry that waits to be fused."""
         self._outdated: dict[_Key, Movement] = {}
         """The earlier results for that odometry."""
-
-    @property
-    def state(self) -> GyroState:
-        """The state after the newest odometry."""
-        return self._rows[-1].state if self._rows else self._initial
 
     def has(self, measurement: Movement | YawRate) -> bool:
         """Return whether this measurement was added before."""
@@ -64,20 +66,21 @@ class GyroRecord:
                 return False
             index = bisect_left(self._samples, sample)
             return self._samples[index : index + 1] == [sample]
-        index = self._index(_key(measurement))
-        return index < len(self._rows) and self._rows[index].key == _key(measurement)
+        key = _key(measurement)
+        index = bisect_left(self._raw, key, key=_key)
+        return index < len(self._raw) and _key(self._raw[index]) == key
 
-    def add(self, odometry: Iterable[Movement], yaw_rates: Sequence[YawRate]) -> None:
+    def add(self, odometry: Sequence[Movement], yaw_rates: Sequence[YawRate]) -> None:
         """Store new measurements. Call :meth:`revise` once those of all robots are stored."""
-        new = {_key(row): row for row in odometry}
-        first = self._index(min(new)) if new else len(self._rows)
+        first = self._first_starting_from(min(map(_START, odometry), default=inf))
         if yaw_rates:
-            samples = [(sample.stamp, sample.yaw_rate) for sample in yaw_rates]
+            samples = list(map(_STAMP_AND_RATE, yaw_rates))
             earliest = min(samples)
             index = bisect_left(self._samples, earliest)
             self._samples[index:] = sorted(self._samples[index:] + samples)
             first = min(first, self._first_ending_after(earliest[0]))
-        self._reopen(first, new)
+        self._reopen(first)
+        self._open += odometry
 
     def revise(self, team_changed: float) -> Revision:
         """Return the fused odometry that is new or has changed.
@@ -85,40 +88,53 @@ class GyroRecord:
         ``team_changed`` is the earliest time at which the team's ranges or odometry changed. The checks that consulted
         them about that time are made again.
         """
-        if team_changed + CHECK.witness_delay_s <= self.state.check.asked_at:
-            asked = team_changed + CHECK.witness_delay_s
-            self._reopen(bisect_left(self._rows, asked, key=lambda row: row.state.check.asked_at), {})
-        fresh = []
-        is_revised = False
-        state = self.state
-        samples = self._samples_from(min(self._open)[0]) if self._open else []
-        for key, raw in sorted(self._open.items()):
-            fused, state = fuse_odometry(raw, samples, state, self._context)
-            row = _Fused(key, raw, fused, state)
-            self._rows.append(row)
-            earlier = self._outdated.get(key) if self._outdated else None
-            if earlier is None or earlier != fused:
-                fresh.append(row)
-                is_revised |= earlier is not None
-        self._open, self._outdated = {}, {}
-        if not is_revised:
-            return Revision(inf, [row.fused for row in fresh])
-        since = nextafter(min(row.raw.end for row in fresh), -inf)
-        return Revision(since, [row.fused for row in self._rows if row.raw.end > since])
+        asked = team_changed + CHECK.witness_delay_s
+        if asked <= self.state.check.asked_at:
+            later = bisect_left(self._snapshots, asked, key=lambda snapshot: snapshot.state.check.asked_at)
+            self._reopen(self._snapshots[max(later - 1, 0)].rows)
+        if not self._open:
+            return Revision(inf, [])
+        count, outdated = len(self._raw), self._outdated
+        self._fuse(_in_order(self._open))
+        self._open, self._outdated = [], {}
+        if not outdated:
+            return Revision(inf, self._fused[count:])
+        rows = zip(self._raw[count:], self._fused[count:], strict=True)
+        fresh = [(raw, fused) for raw, fused in rows if outdated.get(_key(raw)) != fused]
+        if not any(_key(raw) in outdated for raw, _ in fresh):
+            return Revision(inf, [fused for _, fused in fresh])
+        since = nextafter(min(raw.end for raw, _ in fresh), -inf)
+        return Revision(since, [fused for fused in self._fused if fused.end > since])
+
+    def _fuse(self, steps: Sequence[Movement]) -> None:
+        """Append sorted odometry to the rows."""
+        samples = self._samples_from(steps[0].start)
+        due = self._snapshots[-1].rows + _ROWS_PER_SNAPSHOT
+        for raw in steps:
+            self._fused.append(fuse_odometry(raw, samples, self.state, self._context))
+            self._raw.append(raw)
+            if len(self._raw) == due:
+                self._snapshots.append(_Snapshot(due, copy(self.state)))
+                due += _ROWS_PER_SNAPSHOT
 
     def _samples_from(self, start: float) -> list[tuple[float, float]]:
         """Return the samples that hold from a time in seconds on. They are far quicker to search than all."""
         return self._samples[max(bisect_left(self._samples, (start,)) - 1, 0) :]
 
-    def _reopen(self, first: int, new: Mapping[_Key, Movement]) -> None:
-        """Queue the rows from the index ``first`` on, and the ``new`` ones, for fusion."""
-        outdated, self._rows[first:] = self._rows[first:], []
-        self._outdated |= {row.key: row.fused for row in outdated}
-        self._open |= {**{row.key: row.raw for row in outdated}, **new}
+    def _reopen(self, first: int) -> None:
+        """Queue the rows from the index ``first`` on for fusion, and those back to the snapshot before them."""
+        if first >= len(self._raw):
+            return
+        del self._snapshots[bisect_right(self._snapshots, first, key=_ROWS) :]
+        first = self._snapshots[-1].rows
+        self.state = copy(self._snapshots[-1].state)
+        self._outdated |= zip(map(_key, self._raw[first:]), self._fused[first:], strict=True)
+        self._open += self._raw[first:]
+        del self._raw[first:], self._fused[first:]
 
     def raw_odometry(self) -> list[Movement]:
         """Return the stored odometry without the gyro, in the order of time."""
-        return [raw for _, raw in sorted(({row.key: row.raw for row in self._rows} | self._open).items())]
+        return _in_order(self._raw + self._open)
 
     def samples(self, start: float, end: float) -> list[tuple[float, float]]:
         """Return the timestamps and values of the samples between two times in seconds."""
@@ -126,23 +142,30 @@ class GyroRecord:
 
     def forget(self, before: float) -> None:
         """Drop the measurements that ended before this time in seconds, but keep the gyro bias estimated from them."""
-        count = self._first_ending_after(before)
-        if count:
-            self._initial, self._rows = self._rows[count - 1].state, self._rows[count:]
-        oldest = min(self._rows[0].raw.start, before) if self._rows else before
+        del self._snapshots[: bisect_right(self._snapshots, self._first_ending_after(before), key=_ROWS) - 1]
+        if count := self._snapshots[0].rows:
+            for snapshot in self._snapshots:
+                snapshot.rows -= count
+            del self._raw[:count], self._fused[:count]
+        oldest = min(self._raw[0].start, before) if self._raw else before
         del self._samples[: bisect_left(self._samples, (oldest - GYRO.hold_s,))]
 
     def rewind(self, since: float) -> None:
         """Drop the measurements that ended after this time."""
-        self._rows = [row for row in self._rows if row.raw.end <= since]
+        self._reopen(self._first_ending_after(since))
+        self._open = [raw for raw in self._open if raw.end <= since]
+        self.revise(inf)
+        self._outdated = {}
         del self._samples[bisect_right(self._samples, (since, inf)) :]
 
-    def _index(self, key: _Key) -> int:
-        return bisect_left(self._rows, key, key=attrgetter("key"))
+    def _first_starting_from(self, stamp: float) -> int:
+        if not self._raw or self._raw[-1].start < stamp:
+            return len(self._raw)
+        return bisect_left(self._raw, stamp, key=_START)
 
     def _first_ending_after(self, stamp: float) -> int:
-        index = self._index((stamp,))
-        while index and self._rows[index - 1].raw.end > stamp:
+        index = self._first_starting_from(stamp)
+        while index and self._raw[index - 1].end > stamp:
             index -= 1
         return index
 
@@ -171,6 +194,13 @@ class StoredData:
     def yaw_rates(self, robot: str, start: float, end: float) -> list[tuple[float, float]]:
         """Return the timestamps and values of a robot's gyro samples between two times."""
         return self.gyros[robot].samples(start, end) if robot in self.gyros else []
+
+
+def _in_order(odometry: Sequence[Movement]) -> list[Movement]:
+    """Return odometry in its canonical order and without duplicates. Its start nearly always settles that."""
+    if len(set(map(_START, odometry))) == len(odometry):
+        return sorted(odometry, key=_START)
+    return [row for _, row in sorted({_key(row): row for row in odometry}.items())]
 
 
 def _key(odometry: Movement) -> _Key:
