@@ -7,8 +7,10 @@ standard messages that viewers can draw (see ``views``). The topic ``/dgorl/log`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import fields
 from heapq import merge
+from operator import attrgetter, itemgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -20,13 +22,22 @@ from dgorl.errors import LogError, MissingExtraError, pip_install
 from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.io.text import as_dict
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
-from dgorl.logs.convert.messages import TICK, Message, MessageFactory, TimedMessage, message_of, nanoseconds
+from dgorl.logs.convert.messages import (
+    TICK,
+    Message,
+    MessageFactory,
+    MessageTemplate,
+    TimedMessage,
+    message_of,
+    nanoseconds,
+)
 from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part, find_unreplayed
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
-from dgorl.measurements import ClockReading, known_at
+from dgorl.measurements import ClockReading, Displacement, Odometry, YawRate, known_at
 from dgorl.sensing.kinds import robots_of
+from dgorl.sensing.measurement_arrays import known_times
 
 FORMAT_VERSION = 8
 """The version of DGORL's MCAP format. ``recorded`` reads the earlier ones too."""
@@ -77,11 +88,10 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Wa
         writer.set_compression(CompressionMode.STORAGE, CompressionFormat.ZSTD)
         connections: dict[str, Any] = {}
         with writer:
-            for at, topic, message in watch(_messages(log, make, estimates)):
-                kind = message.__msgtype__
+            for at, topic, kind, data in watch(_messages(log, make, estimates)):
                 if topic not in connections:
                     connections[topic] = writer.add_connection(topic, kind, typestore=make.types)
-                writer.write(connections[topic], at, make.types.serialize_cdr(message, kind))
+                writer.write(connections[topic], at, data)
         Path(folder, "bag", "bag.mcap").replace(path)
 
 
@@ -96,7 +106,8 @@ def _find_stops(log: Log) -> dict[int, tuple[str, float]]:
 
 
 def _check_times(log: Log) -> None:
-    stamps = [stamp for m in log.measurements for stamp in (getattr(m, "start", known_at(m)), known_at(m))]
+    stamps = known_times(log.measurements).tolist()
+    stamps += [m.start for m in log.measurements if isinstance(m, (Odometry, Displacement))]
     stamps += [rows[k, 0] for rows in log.truth.values() if len(rows) for k in (0, -1)]
     if stamps and not 0.0 <= min(stamps) <= max(stamps) < LAST:
         span = f"{min(stamps):.12g} to {max(stamps):.12g} s"
@@ -106,7 +117,7 @@ def _check_times(log: Log) -> None:
 def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> Iterator[TimedMessage]:
     """Yield all ROS messages of the MCAP file in time order, beginning with the description of the log."""
     streams = _measurements(log, make), _unreplayed(log, make), *views(log, make, estimates)
-    merged = merge(*streams, key=lambda message: message.at)
+    merged = merge(*streams, key=itemgetter(0))
     first = next(merged, None)
     starts = {robot: (start.stamp, start.pose) for robot, start in log.starts.items()}
     live = log.live.robot if log.live else None
@@ -117,9 +128,7 @@ def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> It
     simulated_ranges = SIMULATED_RANGES in log.notes
     settings = as_dict(dict(log.configuration))
     about = About(log.robots, starts, settings, live, make.version, runs, states, stops, simulated_ranges)
-    yield TimedMessage(
-        first.at if first else 0, ABOUT, make("std_msgs/msg/String", msgspec.json.encode(about).decode())
-    )
+    yield make.timed(first.at if first else 0, ABOUT, make("std_msgs/msg/String", msgspec.json.encode(about).decode()))
     yield from () if first is None else (first,)
     yield from merged
 
@@ -142,7 +151,7 @@ def _measurements(log: Log, make: MessageFactory) -> Iterator[TimedMessage]:
                 yield encode(known, at, part)
         parts += len(step.admitted)
         began = [] if step.started is None else [step.started[1]]
-        yield TimedMessage(
+        yield make.timed(
             at, TICKS, make(TICK, make.header(at), number, step.now, *_clocks(step.admitted), _whole(began))
         )
 
@@ -164,25 +173,57 @@ def _whole(numbers: list[int]) -> Any:
     return np.array(numbers, dtype=np.uint64)
 
 
+def _list_floats(kind: type) -> list[str]:
+    return [field.name for field in fields(kind) if field.type == "float"]
+
+
+_FREQUENT: Mapping[type, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
+    kind: (attrgetter(*_list_floats(kind)), attrgetter(*(each.name for each in fields(kind) if each.type != "float")))
+    for kind in (Odometry, YawRate)
+}
+"""The classes that make up most of a log, each with the getters of its floats and of its other fields."""
+
+
 class _Encoder:
     """Converts DGORL's measurements to ROS messages of the package ``dgorl_msgs``."""
 
     def __init__(self, make: MessageFactory, path: Path) -> None:
         self._make, self._path = make, path
         self._known: dict[type, Message] = {}
+        self._templates: dict[tuple[object, ...], MessageTemplate] = {}
 
     def __call__(self, measurement: Any, at: int, part: int) -> TimedMessage:
         """Convert a measurement that arrived at ``at`` nanoseconds. Raises LogError for an integer above 64 bits."""
+        kind = type(measurement)
+        if part or kind not in _FREQUENT:
+            return self._make.timed(at, *self._build(measurement, at, part))
+        get_floats, get_others = _FREQUENT[kind]
+        key = kind, get_others(measurement)
+        if key not in self._templates:
+            self._templates[key] = self._make_template(measurement)
+        return self._templates[key](at, get_floats(measurement))
+
+    def _make_template(self, example: Any) -> MessageTemplate:
+        """Return the template for the measurements that differ from an example only in their floats."""
+        names = _list_floats(type(example))
+
+        def build(at: int, *values: float) -> Any:
+            return self._build(example, at, 0, dict(zip(names, values, strict=True)))[1]
+
+        return MessageTemplate(self._make, self._build(example, 0, 0)[0], build, len(names))
+
+    def _build(self, measurement: Any, at: int, part: int, floats: Mapping[str, float] = {}) -> tuple[str, Any]:
+        """Return the topic and the message of a measurement, with some ``floats`` in place of its fields."""
         kind = type(measurement)
         message = self._known.get(kind)
         if message is None:
             message = self._known[kind] = message_of(kind, self._make.version)
         author = measurement.robot if kind is ClockReading else robots_of(measurement)[0]
         try:
-            values = [encode(getattr(measurement, field)) for field, encode in message.encode]
+            values = [encode(floats.get(field, getattr(measurement, field))) for field, encode in message.encode]
         except OverflowError as error:
             raise LogError(
                 self._path, None, f"a number is too large for ROS, whose integers have 64 bits: {error}"
             ) from error
         header = self._make.header(at, f"{author}/base_link")
-        return TimedMessage(at, f"/{author}/{kind.__name__.lower()}", self._make(message.name, header, part, *values))
+        return f"/{author}/{kind.__name__.lower()}", self._make(message.name, header, part, *values)

@@ -6,10 +6,13 @@ optional field becomes a list with zero or one element. Timestamps stay in secon
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import fields
 from functools import cache
-from math import floor
+from math import floor, pi
+from operator import itemgetter
+from struct import Struct, pack
 from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
@@ -27,6 +30,10 @@ CLASSES: tuple[type, ...] = (*get_args(Measurement), ClockReading)
 FIELDS_ADDED_IN = {"gyro_aided": 2, "nlos_probability": 3, "by_operator": 6}
 """The format version that added each field. In a file of an older version, the field takes its default value."""
 
+_MARKED_NANOSECONDS = 0x71FEF9C1 * 10**9 + 0x31FDF8C0
+_MARKED_FLOAT = -pi * 1e-200
+"""The bytes of these values occur in no text and in no constant of a message."""
+
 TICK = f"{PACKAGE}/Tick"
 TICK_DEFINITION = """\
 # One update of a live robot. `now` is its time in seconds on the clock of that robot.
@@ -42,11 +49,12 @@ uint64[] started
 
 
 class TimedMessage(NamedTuple):
-    """A message with its recording time in nanoseconds and its topic."""
+    """A serialized message with its recording time in nanoseconds, its topic and the name of its type."""
 
     at: int
     topic: str
-    message: Any
+    kind: str
+    data: bytes
 
 
 def nanoseconds(stamp: float) -> int:
@@ -86,6 +94,36 @@ class MessageFactory:
     def header(self, at: int, frame: str = "") -> Any:
         """Create a header with a timestamp in nanoseconds."""
         return self._header(self._time(*divmod(at, 1_000_000_000)), frame)
+
+    def timed(self, at: int, topic: str, message: Any) -> TimedMessage:
+        """Serialize a message that is recorded on a topic at ``at`` nanoseconds."""
+        kind = message.__msgtype__
+        return TimedMessage(at, topic, kind, bytes(self.types.serialize_cdr(message, kind)))
+
+
+class MessageTemplate:
+    """Serializes the messages of one topic that differ only in their time and in some floats.
+
+    ``build`` creates a message from a time in nanoseconds and ``count`` floats. It is called once, with marks that show
+    where the serializer puts each value. Filling those places is ten times as fast as serializing each message.
+    """
+
+    def __init__(self, make: MessageFactory, topic: str, build: Callable[..., Any], count: int) -> None:
+        at = _MARKED_NANOSECONDS
+        values = [_MARKED_FLOAT * (k + 1) for k in range(count)]
+        _, self._topic, self._kind, data = make.timed(at, topic, build(at, *values))
+        codes = ["i", "I", *"d" * count]
+        marks = [pack(f"<{code}", value) for code, value in zip(codes, (*divmod(at, 10**9), *values), strict=True)]
+        pieces = re.split(b"(%b)" % b"|".join(map(re.escape, marks)), data)
+        self._constants = tuple(piece for piece in pieces if piece not in marks)
+        layout = (codes[marks.index(piece)] if piece in marks else f"{len(piece)}s" for piece in pieces)
+        self._pack = Struct("<" + "".join(layout)).pack
+        self._arrange = itemgetter(*map([*marks, *self._constants].index, pieces))
+
+    def __call__(self, at: int, values: tuple[float, ...]) -> TimedMessage:
+        """Return the message with these values, at ``at`` nanoseconds."""
+        data = self._pack(*self._arrange(divmod(at, 1_000_000_000) + values + self._constants))
+        return TimedMessage(at, self._topic, self._kind, data)
 
 
 class Message(NamedTuple):

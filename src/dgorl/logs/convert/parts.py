@@ -21,7 +21,6 @@ from dgorl.measurements import BODY_ORIGIN, Displacement, Measurement, Odometry,
 from dgorl.sensing.kinds import KINDS, robots_of, without_antennas
 
 ODOMETRY, YAW_RATE = "odometry", "yaw-rate"
-ANTENNAS = ("from_antenna", "to_antenna")
 ACCEPTED_LOSSES = ("names", "silences", "places", "estimates")
 """Names that ``--drop`` accepts to allow a loss of information in the conversion. They remove nothing from the log."""
 
@@ -148,8 +147,12 @@ def _without_beacons(log: Log) -> Log:
     return dataclasses.replace(log, configuration={k: v for k, v in log.configuration.items() if k != "beacons"})
 
 
+def _ranges(log: Log) -> list[Range]:
+    return [m for m in log.measurements if isinstance(m, Range)]
+
+
 def _exchanges(log: Log) -> int:
-    return sum(getattr(m, "exchange", None) is not None for m in log.measurements)
+    return sum(m.exchange is not None for m in _ranges(log))
 
 
 def _discontinuities(log: Log) -> int:
@@ -207,14 +210,12 @@ PARTS: Mapping[str, Part] = {
     ),
     "nlos": Part(
         "the NLOS probabilities of {} ranges",
-        lambda log: sum(getattr(m, "nlos_probability", None) is not None for m in log.measurements),
+        lambda log: sum(m.nlos_probability is not None for m in _ranges(log)),
         lambda log: _each(log, lambda m: dataclasses.replace(m, nlos_probability=None) if isinstance(m, Range) else m),
     ),
     "antennas": Part(
         "the antenna names of {} ranges",
-        lambda log: sum(
-            any(getattr(m, name, None) not in (None, BODY_ORIGIN) for name in ANTENNAS) for m in log.measurements
-        ),
+        lambda log: sum(not {m.from_antenna, m.to_antenna} <= {None, BODY_ORIGIN} for m in _ranges(log)),
         lambda log: _each(log, lambda m: without_antennas(m) if isinstance(m, Range) else m),
     ),
     "epochs": Part(

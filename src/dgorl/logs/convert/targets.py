@@ -75,10 +75,13 @@ def prepare_for_format(log: Log, target: Target, drop: Collection[str] = ()) -> 
     if ODOMETRY in drop and target not in (TARGETS["tum"], TUMS):
         raise LogError(log.path, None, "only TUM trajectories can be written without odometry")
     unwritten = {"sensors"} - target.holds  # These settings still determine the covariances that are written.
-    present, log = parts(log), without(log, [name for name in drop if name not in unwritten])
+    original = log
+    present = parts(log)
+    log = without(log, [name for name in drop if name not in unwritten])
     if YAW_RATE not in target.holds:
         log = with_fused_gyro(log)
-    missing = {name: what for name, what in parts(log).items() if name in present and name not in target.holds}
+    remaining = present if log is original else parts(log)
+    missing = {name: what for name, what in remaining.items() if name in present and name not in target.holds}
     missing |= target.lacks(log)
     missing = {name: what for name, what in missing.items() if name not in drop}
     if missing:

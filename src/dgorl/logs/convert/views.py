@@ -15,7 +15,7 @@ import numpy as np
 
 from dgorl.logs.bags.trajectory import downsampled_indices
 from dgorl.logs.convert.chains import chains
-from dgorl.logs.convert.messages import MessageFactory, TimedMessage, nanoseconds
+from dgorl.logs.convert.messages import MessageFactory, MessageTemplate, TimedMessage, nanoseconds
 from dgorl.logs.log import Log
 from dgorl.logs.truth import find_true_z
 from dgorl.measurements import WORLD
@@ -26,6 +26,8 @@ ROS = np.ix_((0, 1, 5), (0, 1, 5))
 LEVELS = {"tracked": 0, "position": 0, "ambiguous": 1, "unobservable": 1}
 """The ``diagnostic_msgs`` level of each status: 0 is OK and 1 is WARN. Any other status is an ERROR."""
 ERROR = 2
+_POSE_VALUES = 5
+"""The number of values that :func:`_in_space` returns."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -76,9 +78,8 @@ def views(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> list[I
         if not known and robot in in_world:
             found.append(_corrections(make, in_world[robot], chain.stamps, poses))
         if known and start is not None:
-            at = nanoseconds(chain.stamps[0])
-            place = _transform(make, at, WORLD, f"{robot}/odom", start.pose)
-            found.append(iter([TimedMessage(at, "/tf_static", _tf(make, place))]))
+            place = _transforms(make, WORLD, f"{robot}/odom", "/tf_static")
+            found.append(iter([place(nanoseconds(chain.stamps[0]), _in_space(start.pose))]))
     found += [_truth(make, robot, rows, find_true_z(log, robot)) for robot, rows in log.truth.items() if len(rows)]
     found += [_estimates(make, one) for one in seen]
     found += [_statuses(make, [one for one in seen if one.ego == ego]) for ego in dict.fromkeys(o.ego for o in seen)]
@@ -96,15 +97,18 @@ def _odometry(
     times = np.array([nanoseconds(stamp) for stamp in stamps.tolist()])
     none, still = np.zeros(36), make("geometry_msgs/msg/Vector3", 0.0, 0.0, 0.0)
     twist = make("geometry_msgs/msg/TwistWithCovariance", make("geometry_msgs/msg/Twist", still, still), none)
-    for k in downsampled_indices(times):
-        at, pose = int(times[k]), poses[k].tolist()
-        placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, pose), none)
-        header = make.header(at, f"{robot}/odom")
-        yield TimedMessage(
-            at, f"/{robot}/odom", make("nav_msgs/msg/Odometry", header, f"{robot}/base_link", placed, twist)
-        )
+
+    def build(at: int, *pose: float) -> Any:
+        placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, *pose), none)
+        return make("nav_msgs/msg/Odometry", make.header(at, f"{robot}/odom"), f"{robot}/base_link", placed, twist)
+
+    odometry = MessageTemplate(make, f"/{robot}/odom", build, _POSE_VALUES)
+    transform = _transforms(make, f"{robot}/odom", f"{robot}/base_link")
+    shown = downsampled_indices(times)
+    for at, pose in zip(times[shown].tolist(), map(_in_space, poses[shown].tolist()), strict=True):
+        yield odometry(at, pose)
         if publishes_tf:
-            yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, f"{robot}/odom", f"{robot}/base_link", pose)))
+            yield transform(at, pose)
 
 
 def _truth(make: MessageFactory, robot: str, rows: Array, heights: Array) -> Iterator[TimedMessage]:
@@ -114,11 +118,17 @@ def _truth(make: MessageFactory, robot: str, rows: Array, heights: Array) -> Ite
     """
     times = np.array([nanoseconds(stamp) for stamp in rows[:, 0].tolist()])
     drawn = set(downsampled_indices(times))
-    for k, (at, pose, z) in enumerate(zip(times.tolist(), rows[:, 1:].tolist(), heights.tolist(), strict=True)):
-        message = make("geometry_msgs/msg/PoseStamped", make.header(at, WORLD), _pose(make, pose, z))
-        yield TimedMessage(at, f"/{robot}/truth", message)
+
+    def build(at: int, *pose: float) -> Any:
+        return make("geometry_msgs/msg/PoseStamped", make.header(at, WORLD), _pose(make, *pose))
+
+    truth = MessageTemplate(make, f"/{robot}/truth", build, _POSE_VALUES)
+    transform = _transforms(make, WORLD, f"{robot}/base_link")
+    poses = map(_in_space, rows[:, 1:].tolist(), heights.tolist())
+    for k, (at, pose) in enumerate(zip(times.tolist(), poses, strict=True)):
+        yield truth(at, pose)
         if k in drawn:
-            yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, WORLD, f"{robot}/base_link", pose, z)))
+            yield transform(at, pose)
 
 
 def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
@@ -127,6 +137,7 @@ def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
     Updates at which the other robot's position is unknown are skipped.
     """
     frame = f"{one.ego}/base_link"
+    transform = _transforms(make, frame, f"{one.ego}/sees/{one.peer}")
     for k, stamp in enumerate(one.t.tolist()):
         if LEVELS.get(one.status[k]) != 0 or not np.isfinite(one.pose[k]).all():
             continue
@@ -134,15 +145,15 @@ def _estimates(make: MessageFactory, one: PeerSeries) -> Iterator[TimedMessage]:
         pose = one.pose[k].tolist()
         z, z_sigma = (0.0, 0.0) if one.height is None else np.nan_to_num(one.height[k]).tolist()
         message = _uncertain_pose(make, at, frame, pose, one.covariance[k], z, z_sigma)
-        yield TimedMessage(at, f"/dgorl/{one.ego}/{one.peer}/pose", message)
-        yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, frame, f"{one.ego}/sees/{one.peer}", pose, z)))
+        yield make.timed(at, f"/dgorl/{one.ego}/{one.peer}/pose", message)
+        yield transform(at, _in_space(pose, z))
 
 
 def _world_poses(make: MessageFactory, one: WorldSeries) -> Iterator[TimedMessage]:
     """Yield a robot's own poses in the world frame."""
     for stamp, pose, covariance in zip(one.t.tolist(), one.pose.tolist(), one.covariance, strict=True):
         at = nanoseconds(stamp)
-        yield TimedMessage(at, f"/dgorl/{one.robot}/team_pose", _uncertain_pose(make, at, WORLD, pose, covariance))
+        yield make.timed(at, f"/dgorl/{one.robot}/team_pose", _uncertain_pose(make, at, WORLD, pose, covariance))
 
 
 def _corrections(make: MessageFactory, one: WorldSeries, stamps: Array, dead_reckoned: Array) -> Iterator[TimedMessage]:
@@ -150,9 +161,9 @@ def _corrections(make: MessageFactory, one: WorldSeries, stamps: Array, dead_rec
     x, y, theta = dead_reckoned.T
     T_odom_body = np.column_stack([np.interp(one.t, stamps, each) for each in (x, y, np.unwrap(theta))])
     T_world_odom = compose(one.pose, inverse(T_odom_body))
+    transform = _transforms(make, WORLD, f"{one.robot}/odom")
     for stamp, pose in zip(one.t.tolist(), T_world_odom.tolist(), strict=True):
-        at = nanoseconds(stamp)
-        yield TimedMessage(at, "/tf", _tf(make, _transform(make, at, WORLD, f"{one.robot}/odom", pose)))
+        yield transform(nanoseconds(stamp), _in_space(pose))
 
 
 def _uncertain_pose(
@@ -167,7 +178,7 @@ def _uncertain_pose(
     spread = np.zeros((6, 6))
     spread[ROS] = covariance
     spread[2, 2] = z_sigma**2
-    placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, pose, z), spread.reshape(-1))
+    placed = make("geometry_msgs/msg/PoseWithCovariance", _pose(make, *_in_space(pose, z)), spread.reshape(-1))
     return make("geometry_msgs/msg/PoseWithCovarianceStamped", make.header(at, frame), placed)
 
 
@@ -183,22 +194,27 @@ def _statuses(make: MessageFactory, seen: Sequence[PeerSeries]) -> Iterator[Time
             for one in seen
         ]  # fmt: skip
         message = make("diagnostic_msgs/msg/DiagnosticArray", make.header(at), rows)
-        yield TimedMessage(at, f"/dgorl/{seen[0].ego}/status", message)
+        yield make.timed(at, f"/dgorl/{seen[0].ego}/status", message)
 
 
-def _pose(make: MessageFactory, pose: Sequence[float], z: float = 0.0) -> Any:
+def _in_space(pose: Sequence[float], z: float = 0.0) -> tuple[float, ...]:
+    """Return the position of a planar pose at the height ``z``, and the z and w of its quaternion."""
     x, y, theta = pose
-    turned = make("geometry_msgs/msg/Quaternion", 0.0, 0.0, sin(theta / 2), cos(theta / 2))
+    return x, y, z, sin(theta / 2), cos(theta / 2)
+
+
+def _pose(make: MessageFactory, x: float, y: float, z: float, qz: float, qw: float) -> Any:
+    turned = make("geometry_msgs/msg/Quaternion", 0.0, 0.0, qz, qw)
     return make("geometry_msgs/msg/Pose", make("geometry_msgs/msg/Point", x, y, z), turned)
 
 
-def _transform(make: MessageFactory, at: int, parent: str, child: str, pose: Sequence[float], z: float = 0.0) -> Any:
-    """Create the transform from a parent frame to a child frame."""
-    x, y, theta = pose
-    turned = make("geometry_msgs/msg/Quaternion", 0.0, 0.0, sin(theta / 2), cos(theta / 2))
-    moved = make("geometry_msgs/msg/Transform", make("geometry_msgs/msg/Vector3", x, y, z), turned)
-    return make("geometry_msgs/msg/TransformStamped", make.header(at, parent), child, moved)
+def _transforms(make: MessageFactory, parent: str, child: str, topic: str = "/tf") -> MessageTemplate:
+    """Return the template of the transforms from a parent frame to a child frame."""
 
+    def build(at: int, x: float, y: float, z: float, qz: float, qw: float) -> Any:
+        turned = make("geometry_msgs/msg/Quaternion", 0.0, 0.0, qz, qw)
+        moved = make("geometry_msgs/msg/Transform", make("geometry_msgs/msg/Vector3", x, y, z), turned)
+        stamped = make("geometry_msgs/msg/TransformStamped", make.header(at, parent), child, moved)
+        return make("tf2_msgs/msg/TFMessage", [stamped])
 
-def _tf(make: MessageFactory, transform: Any) -> Any:
-    return make("tf2_msgs/msg/TFMessage", [transform])
+    return MessageTemplate(make, topic, build, _POSE_VALUES)
