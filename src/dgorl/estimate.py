@@ -248,8 +248,8 @@ def polar_of(peer: PeerEstimate) -> Polar:
     """Return the distance and the bearing of a peer, with their standard deviations."""
     if peer.pose is None or peer.covariance is None or peer.reason_code in _CONTRADICTED:
         return Polar()
-    modes = peer.hypotheses or (PeerHypothesis(1.0, peer.pose, peer.covariance, peer.tangent_covariance),)
-    polar = to_polar(peer.pose, [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in modes])
+    modes = [(h.probability, h.pose, h.covariance, h.tangent_covariance) for h in peer.hypotheses]
+    polar = to_polar(peer.pose, modes or [(1.0, peer.pose, peer.covariance, peer.tangent_covariance)])
     is_located, is_tag = peer.status in (Status.POSITION, Status.TRACKED), peer.measurement_age is not None
     return check_against_ranges(polar, peer.range_bounds, is_located=is_located, is_tag=is_tag)
 

@@ -63,7 +63,8 @@ def to_polar(pose: Array, modes: Iterable[tuple[float, Array, Array, Array | Non
         radius, direction = hypot(x, y), atan2(y, x)
         # The tangent covariance lacks the curvature of the arc, which changes no distance. Its axes are the peer's.
         (xx, xy, _), (_, yy, _), _ = (covariance if tangent is None else tangent).tolist()
-        c, s = (f(direction if tangent is None else direction - theta) for f in (cos, sin))
+        angle = direction if tangent is None else direction - theta
+        c, s = cos(angle), sin(angle)
         along = max(c * c * xx + 2 * c * s * xy + s * s * yy, 0.0)
         across = min(max(xx + yy - along, 0.0) / radius**2, _ANY_DIRECTION) if radius**2 else _ANY_DIRECTION
         total += probability

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from math import nan
+from struct import Struct
 
 import numpy as np
 from numpy.typing import NDArray
@@ -40,6 +42,8 @@ from dgorl.tools.evaluation.outages import Outages, outages_in
 LOCATED = (Status.POSITION, Status.TRACKED)
 MAXIMUM_GAP = 1.0
 """Ground truth is not interpolated across gaps longer than this many seconds."""
+_UNKNOWN = [np.full(size, nan).tobytes() for size in (3, 3, 9, 9)]
+_SCALARS = Struct("10d")
 _NOT_IN_WORLD = PeerEstimate(
     None,
     None,
@@ -214,7 +218,7 @@ def collect(
     ``truth`` maps robots to rows of t, x, y and heading in a common frame, shape (N, 4). It may lack robots.
     ``true_heights`` maps robots to rows of t and z, shape (N, 2).
     """
-    rows: dict[tuple[str, str], dict[int, PeerEstimate]] = {}
+    rows = defaultdict[tuple[str, str], _PeerRows](_PeerRows)
     stamps: list[float] = []
     tick_s: dict[str, list[float]] = {}
     last: Mapping[str, Estimate] = {}
@@ -249,14 +253,10 @@ def collect(
             if estimate.stalled:
                 stalled.setdefault(ego, set()).add(len(stamps) - 1)
             own.add(ego, tick.stamp, estimate)
-            for peer, peer_estimate in estimate.items():
-                rows.setdefault((ego, peer), {})[len(stamps) - 1] = peer_estimate
-                vars(peer_estimate)  # This computes its texts. Unread, they would keep the whole update in memory.
+            for peer, peer_estimate in estimate.peers.items():
+                rows[ego, peer].add(peer_estimate, len(stamps) - 1)
     t = np.array(stamps)
-    pairs = {
-        (a, b): _record(a, b, t, [estimates.get(k, NO_DATA_ESTIMATE) for k in range(len(t))], truth, stalled.get(a, ()))
-        for (a, b), estimates in sorted(rows.items())
-    }
+    pairs = {(a, b): rows.pop((a, b)).conclude(a, b, t, truth, stalled.get(a, ())) for a, b in sorted(rows)}
     return Records(
         tuple(sorted(tick_s)),
         t,
@@ -289,7 +289,10 @@ def record_in_world(
     robot: str, t: Array, known: Mapping[float, PeerEstimate], truth: Mapping[str, Array]
 ) -> PairRecord:
     """Return the record of a robot in the world frame, from its estimates at some of the update times ``t`` (T,)."""
-    return _record(WORLD, robot, t, [known.get(stamp, _NOT_IN_WORLD) for stamp in t.tolist()], truth, ())
+    rows = _PeerRows()
+    for update, stamp in enumerate(t.tolist()):
+        rows.add(known.get(stamp, _NOT_IN_WORLD), update)
+    return rows.conclude(WORLD, robot, t, truth, ())
 
 
 def graphs_of(estimates: Iterable[Estimate]) -> list[OptimizedGraph]:
@@ -340,36 +343,62 @@ def _with_true_height(record: PairRecord, true_heights: Mapping[str, Array]) -> 
     return replace(record, true_height=np.where(np.isfinite(record.truth[:, 0]), peers - own, np.nan))
 
 
-def _record(
-    ego: str,
-    peer: str,
-    t: Array,
-    estimates: Sequence[PeerEstimate],
-    truth: Mapping[str, Array],
-    own_stalls: Container[int],
-) -> PairRecord:
-    none, no_covariance = np.full(3, np.nan), np.full((3, 3), np.nan)
-    return PairRecord(
-        ego=ego,
-        peer=peer,
-        t=t,
-        pose=np.array([none if e.pose is None else e.pose for e in estimates]),
-        covariance=np.array([no_covariance if e.covariance is None else e.covariance for e in estimates]),
-        status=tuple(e.status for e in estimates),
-        probability=np.array([e.probability for e in estimates], dtype=float),
-        age=np.array([e.age for e in estimates], dtype=float),
-        reason=tuple(e.reason for e in estimates),
-        resolve_by=tuple(e.resolve_by for e in estimates),
-        truth=between(truth_at(truth, ego, t), truth_at(truth, peer, t)),
-        hypotheses={k: e.hypotheses for k, e in enumerate(estimates) if e.hypotheses},
-        tangent=np.array([no_covariance if e.tangent_covariance is None else e.tangent_covariance for e in estimates]),
-        height=None
-        if all(e.z is None for e in estimates)
-        else np.array([(e.z, e.z_sigma) for e in estimates], dtype=float),
-        velocity=np.array([none if e.velocity is None else e.velocity for e in estimates]),
-        reason_code=tuple(e.reason_code for e in estimates),
-        jumps=tuple(e.jumps for e in estimates),
-        measurement_age=np.array([e.measurement_age for e in estimates], dtype=float),
-        polar=np.array(list(map(polar_of, estimates)), dtype=float),
-        stalled=np.array([(e.stalled, k in own_stalls) for k, e in enumerate(estimates)], dtype=bool),
-    )
+class _PeerRows:
+    """Collects the estimates of one pair as packed numbers, which take a fifth of their memory."""
+
+    def __init__(self) -> None:
+        self._numbers = bytearray()
+        self._labels: list[tuple[Status, str, str, ReasonCode, int]] = []
+        self._hypotheses: dict[int, tuple[PeerHypothesis, ...]] = {}
+        self._has_heights = False
+
+    def add(self, e: PeerEstimate, update: int) -> None:
+        """Add the estimate of the update with this index. The peer is isolated in the updates that have none."""
+        if len(self._labels) < update:
+            self._fill(update)
+        numbers = self._numbers
+        for values, unknown in zip((e.pose, e.velocity, e.covariance, e.tangent_covariance), _UNKNOWN, strict=True):
+            numbers += unknown if values is None else np.asarray(values, float).tobytes()
+        scalars = e.probability, e.age, e.measurement_age, e.stalled, e.z, e.z_sigma, *polar_of(e)
+        numbers += _SCALARS.pack(*[nan if value is None else value for value in scalars])
+        labels = e.status, e.reason, e.resolve_by, e.reason_code, e.jumps
+        self._labels.append(self._labels[-1] if update and labels == self._labels[-1] else labels)
+        self._has_heights |= e.z is not None
+        if e.hypotheses:
+            self._hypotheses[update] = e.hypotheses
+
+    def _fill(self, count: int) -> None:
+        for update in range(len(self._labels), count):
+            self.add(NO_DATA_ESTIMATE, update)
+
+    def conclude(
+        self, ego: str, peer: str, t: Array, truth: Mapping[str, Array], own_stalls: Collection[int]
+    ) -> PairRecord:
+        """Return the record for all update times ``t`` (T,). ``own_stalls`` are the updates in which the ego stalls."""
+        self._fill(len(t))
+        columns = np.split(np.frombuffer(self._numbers).reshape(len(t), -1), [3, 6, 15, 24, 28, 30], axis=1)
+        pose, velocity, covariance, tangent, scalars, height, polar = map(np.ascontiguousarray, columns)
+        probability, age, measurement_age, is_stalled = scalars.T
+        status, reason, resolve_by, reason_code, jumps = zip(*self._labels, strict=True)
+        return PairRecord(
+            ego=ego,
+            peer=peer,
+            t=t,
+            pose=pose,
+            covariance=covariance.reshape(-1, 3, 3),
+            status=status,
+            probability=probability,
+            age=age,
+            reason=reason,
+            resolve_by=resolve_by,
+            truth=between(truth_at(truth, ego, t), truth_at(truth, peer, t)),
+            hypotheses=self._hypotheses,
+            tangent=tangent.reshape(-1, 3, 3),
+            height=height if self._has_heights else None,
+            velocity=velocity,
+            reason_code=reason_code,
+            jumps=jumps,
+            measurement_age=measurement_age,
+            polar=polar,
+            stalled=np.column_stack([is_stalled > 0, np.isin(np.arange(len(t)), list(own_stalls))]),
+        )
