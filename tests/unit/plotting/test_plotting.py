@@ -17,7 +17,7 @@ from dgorl.estimate import Edge, Estimate, OptimizedGraph, PeerEstimate, PeerHyp
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array, between, compose
 from dgorl.tools.evaluation.records import Records, collect
-from dgorl.tools.plotting.errors import MAX_PEERS, plot_errors
+from dgorl.tools.plotting.errors import MAX_PEERS, ErrorPage, plot_errors
 from dgorl.tools.plotting.figures import write_figures
 from dgorl.tools.plotting.frames import team_view
 from dgorl.tools.plotting.graph import draw_graph
@@ -183,7 +183,7 @@ def test_every_robot_is_drawn_in_its_color(tmp_path: Path) -> None:
 def test_large_teams_and_single_robots(tmp_path: Path) -> None:
     large = records(MAX_PEERS + 3)
     plot_trajectories(large, tmp_path / "paths.png")
-    plot_errors("r01", large.of("r01"), tmp_path / "errors.png")
+    plot_errors([ErrorPage("r01", large.of("r01"), tmp_path / "errors.png")])
     assert pixels(tmp_path / "errors.png").shape[0] > 1000
     assert [p.name for p in write_figures(records(1), tmp_path / "one")] == ["trajectories.png"]
     assert write_figures(collect([], {}), tmp_path / "none") == []

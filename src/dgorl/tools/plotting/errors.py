@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import groupby
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -15,7 +16,7 @@ from dgorl.tools.evaluation.metrics import bound_95, heading_error, position_err
 from dgorl.tools.evaluation.records import PairRecord
 from dgorl.tools.plotting.hypotheses import opacity
 from dgorl.tools.plotting.notes import height_of, write_notes
-from dgorl.tools.plotting.style import GREY, STATUSES, colors_of, picture
+from dgorl.tools.plotting.style import GREY, STATUSES, canvas, colors_of, save
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -32,54 +33,107 @@ ROW_GAP_IN = 0.6
 """Vertical space between two rows of peers."""
 STATUS_BAND_HEIGHT = 0.05
 """Height of the status band, as a fraction of the panel's height."""
+LABEL_BELOW_IN = 0.28
+"""The distance of the time axis's label from its panel."""
 ERROR_COLOR = "#1A1A1A"
 BOUND_COLOR = "#0072B2"
 
 
-def plot_errors(ego: str, peers: Mapping[str, PairRecord], path: Path, lines: Sequence[str] = ()) -> None:
-    """Draw one column per peer, with the position error above the heading error. ``lines`` are footnotes."""
-    shown = sorted(peers)[:MAX_PEERS]
-    if not shown:
-        return
-    traces = {peer: replace(peers[peer], t=peers[peer].t - peers[peer].t[0]) for peer in shown}
-    colors = colors_of([ego, *peers])
-    columns = min(COLUMNS, len(shown))
-    blocks = -(-len(shown) // columns)
+class ErrorPage(NamedTuple):
+    """The contents of one figure, and its file. ``lines`` are footnotes."""
+
+    ego: str
+    peers: Mapping[str, PairRecord]
+    path: Path
+    lines: Sequence[str] = ()
+
+
+def plot_errors(pages: Iterable[ErrorPage]) -> None:
+    """Draw each page with one column per peer, and the position error above the heading error.
+
+    Pages with equally many peers reuse their panels, because creating these takes longer than drawing them.
+    """
+    for count, alike in groupby(sorted(pages, key=_count_columns), _count_columns):
+        if not count:
+            continue
+        with canvas(1.0, 1.0) as figure:
+            panels = [_add_panels(figure, is_first=k % COLUMNS == 0) for k in range(count)]
+            for page in alike:
+                _arrange(figure, panels, height_of(page.lines))
+                _draw_page(figure, panels, page)
+                save(figure, page.path)
+                _erase(figure)
+
+
+def _count_columns(page: ErrorPage) -> int:
+    return min(len(page.peers), MAX_PEERS)
+
+
+def _add_panels(figure: Figure, *, is_first: bool) -> tuple[Axes, Axes]:
+    """Add the two panels of one peer. All have one scale, so only the first in a row labels its vertical axis."""
+    upper, lower = (figure.add_axes((0.0, 0.0, 1.0, 1.0)) for _ in range(2))
+    upper.tick_params(labelbottom=False)
+    lower.set_xlabel("time since start [s]")
+    for axes, label in ((upper, "position error [m]"), (lower, "heading error [°]")):
+        axes.set_ylabel(label if is_first else "")
+        axes.tick_params(labelleft=is_first)
+        # Fixed places spare Matplotlib from measuring all tick labels.
+        axes.xaxis.set_label_coords(0.5, -LABEL_BELOW_IN / (PANEL_HEIGHT_IN - 0.15))
+        if not is_first:
+            axes.yaxis.set_label_coords(0.0, 0.5)
+    if is_first:
+        figure.align_ylabels([upper, lower])
+    return upper, lower
+
+
+def _arrange(figure: Figure, panels: Sequence[tuple[Axes, Axes]], footer: float) -> None:
+    """Size the figure and place its panels above a ``footer`` of this many inches."""
+    columns = min(COLUMNS, len(panels))
+    blocks = -(-len(panels) // columns)
     panel_width = max(PANEL_WIDTH_IN, 2 * PANEL_WIDTH_IN / columns)
     width = LEFT + columns * panel_width + RIGHT
-    footer = height_of(lines)
     height = TOP + blocks * (2 * PANEL_HEIGHT_IN + ROW_GAP_IN) + BOTTOM - ROW_GAP_IN + footer
-    with picture(path, width, height) as figure:
-        write_notes(figure, lines)
-        panels = []
-        for k, peer in enumerate(shown):
-            block, column = divmod(k, columns)
-            left = LEFT + column * panel_width + 0.4
-            top = height - TOP - block * (2 * PANEL_HEIGHT_IN + ROW_GAP_IN)
-            upper, lower = (_panel(figure, left, top - (row + 1) * PANEL_HEIGHT_IN, panel_width) for row in (0, 1))
-            _draw_position(upper, traces[peer])
-            _draw_heading(lower, traces[peer])
-            panels.append((upper, lower))
-            for axes in (upper, lower):
-                axes.set_xlim(0, traces[peer].t[-1] or 1.0)
-            _draw_statuses(upper, traces[peer])
-            upper.set_title(peer, color=colors[peer], pad=9)
-            upper.annotate(
-                _initialization_caption(traces[peer]), (1, 1), (0, 9), "axes fraction", "offset points",
-                fontsize=8, color=GREY, ha="right",
-            )  # fmt: skip
-            upper.tick_params(labelbottom=False)
-            lower.set_xlabel("time since start [s]")
-            if column == 0:
-                upper.set_ylabel("position error [m]")
-                lower.set_ylabel("heading error [°]")
-                figure.align_ylabels([upper, lower])
-        for row in zip(*panels, strict=True):
-            _share_scale(row)
-        rest = f" (first {MAX_PEERS} of {len(peers)} peers)" if len(peers) > len(shown) else ""
-        title = f"Errors in the peer poses estimated by {ego}{rest}"
-        figure.text(0.1 / width, 1 - 0.1 / height, title, va="top", fontsize=11, fontweight="bold")
-        _legend(figure, list(traces.values()), footer)
+    figure.set_size_inches(width, height)
+    size = (panel_width - 0.5) / width, (PANEL_HEIGHT_IN - 0.15) / height
+    for k, pair in enumerate(panels):
+        block, column = divmod(k, columns)
+        left = LEFT + column * panel_width + 0.4
+        top = height - TOP - block * (2 * PANEL_HEIGHT_IN + ROW_GAP_IN)
+        for row, axes in enumerate(pair, 1):
+            axes.set_position((left / width, (top - row * PANEL_HEIGHT_IN) / height, *size))
+
+
+def _draw_page(figure: Figure, panels: Sequence[tuple[Axes, Axes]], page: ErrorPage) -> None:
+    ego, peers, _, lines = page
+    shown = sorted(peers)[:MAX_PEERS]
+    traces = [replace(peers[peer], t=peers[peer].t - peers[peer].t[0]) for peer in shown]
+    colors = colors_of([ego, *peers])
+    write_notes(figure, lines)
+    for peer, trace, (upper, lower) in zip(shown, traces, panels, strict=True):
+        _draw_position(upper, trace)
+        _draw_heading(lower, trace)
+        for axes in (upper, lower):
+            axes.set_xlim(0, trace.t[-1] or 1.0)
+        _draw_statuses(upper, trace)
+        upper.set_title(peer, color=colors[peer], pad=9)
+        upper.annotate(
+            _initialization_caption(trace), (1, 1), (0, 9), "axes fraction", "offset points",
+            fontsize=8, color=GREY, ha="right",
+        )  # fmt: skip
+    for row in zip(*panels, strict=True):
+        _share_scale(row)
+    width, height = figure.get_size_inches()
+    rest = f" (first {MAX_PEERS} of {len(peers)} peers)" if len(peers) > len(shown) else ""
+    title = f"Errors in the peer poses estimated by {ego}{rest}"
+    figure.text(0.1 / width, 1 - 0.1 / height, title, va="top", fontsize=11, fontweight="bold")
+    _legend(figure, traces, height_of(lines))
+
+
+def _erase(figure: Figure) -> None:
+    """Remove all that :func:`_draw_page` has added."""
+    drawn = (each for axes in figure.axes for each in (*axes.lines, *axes.collections, *axes.texts))
+    for artist in (*drawn, *figure.texts, *figure.legends):
+        artist.remove()
 
 
 def _share_scale(panels: Sequence[Axes]) -> None:
@@ -87,14 +141,6 @@ def _share_scale(panels: Sequence[Axes]) -> None:
     lows, highs = zip(*(axes.get_ylim() for axes in panels), strict=True)
     for axes in panels:
         axes.set_ylim(min(lows), max(highs))
-
-
-def _panel(figure: Figure, left: float, bottom: float, panel_width: float) -> Axes:
-    """Add axes with their lower left corner at the given position, in inches."""
-    width, height = figure.get_size_inches()
-    return figure.add_axes(
-        (left / width, bottom / height, (panel_width - 0.5) / width, (PANEL_HEIGHT_IN - 0.15) / height)
-    )
 
 
 def _draw_statuses(axes: Axes, record: PairRecord) -> None:
@@ -119,11 +165,11 @@ def _candidate_errors(record: PairRecord) -> tuple[Array, Array, Array]:
 
 def _draw_candidates(axes: Axes, t: Array, error: Array, probability: Array) -> None:
     """Draw the error of each candidate pose as a dot, faded by its probability."""
-    from matplotlib.colors import to_rgba
+    from matplotlib.colors import to_rgba_array
 
     if len(t):
-        color = STATUSES[Status.AMBIGUOUS]
-        axes.scatter(t, error, s=4, c=[to_rgba(color, opacity(p)) for p in probability.tolist()], lw=0, zorder=2.5)
+        colors = to_rgba_array(STATUSES[Status.AMBIGUOUS], list(map(opacity, probability.tolist())))
+        axes.scatter(t, error, s=4, c=colors, lw=0, zorder=2.5)
 
 
 def _draw_position(axes: Axes, record: PairRecord) -> None:
@@ -142,7 +188,7 @@ def _draw_position(axes: Axes, record: PairRecord) -> None:
 def _draw_heading(axes: Axes, record: PairRecord) -> None:
     if record.is_tag:
         axes.text(0.5, 0.5, "A tag has no heading.", transform=axes.transAxes, ha="center", color=GREY)
-        axes.set_yticks([])
+        axes.set_ylim(-1.0, 1.0)
         return
     is_hidden = record.having(Status.AMBIGUOUS) | record.as_tag
     error = np.where(is_hidden, np.nan, np.degrees(heading_error(record)))

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from dgorl.tools.evaluation.records import Records
-from dgorl.tools.plotting.errors import plot_errors
+from dgorl.tools.plotting.errors import ErrorPage, plot_errors
 from dgorl.tools.plotting.notes import notes
 from dgorl.tools.plotting.sensors import plot_sensors
 from dgorl.tools.plotting.trajectories import plot_trajectories
@@ -21,9 +21,12 @@ def write_figures(
     """
     paths = [directory / "trajectories.png"]
     plot_trajectories(records, paths[0], beacons)
-    for ego in records.egos:
-        paths.append(directory / f"error_{ego}.png")
-        plot_errors(ego, records.of(ego), paths[-1], notes(ego, records.last[ego]))
+    pages = [
+        ErrorPage(ego, records.of(ego), directory / f"error_{ego}.png", notes(ego, records.last[ego]))
+        for ego in records.egos
+    ]
+    plot_errors(pages)
+    paths += (page.path for page in pages)
     paths.append(directory / "calibration.png")
     plot_sensors(records.calibrations, records.stamps, paths[-1])
     return [path for path in paths if path.exists()]

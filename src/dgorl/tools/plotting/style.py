@@ -50,6 +50,7 @@ _STYLE: dict[str, Any] = {
     "axes.titlesize": 10,
     "axes.titleweight": "bold",
     "axes.titlelocation": "left",
+    "axes.titley": 1.0,  # Finding a free height would lay out every axis once more.
     "axes.spines.top": False,
     "axes.spines.right": False,
     "axes.edgecolor": "#444444",
@@ -89,7 +90,15 @@ def on_dark(color: str) -> str:
 
 @contextmanager
 def picture(path: Path | BytesIO, width: float, height: float) -> Iterator[Figure]:
-    """Yield a figure with the given size in inches, and save it as a PNG when the block ends.
+    """Yield a figure with the given size in inches, and save it as a PNG when the block ends."""
+    with canvas(width, height) as figure:
+        yield figure
+        save(figure, path)
+
+
+@contextmanager
+def canvas(width: float, height: float) -> Iterator[Figure]:
+    """Yield a figure with the given size in inches, which has the shared style within the block.
 
     This needs no display and changes no global matplotlib state. Raises MissingExtraError without matplotlib.
     """
@@ -103,9 +112,15 @@ def picture(path: Path | BytesIO, width: float, height: float) -> Iterator[Figur
         figure = Figure(figsize=(width, height))
         FigureCanvasAgg(figure)
         yield figure
-        if isinstance(path, Path):
-            path.parent.mkdir(parents=True, exist_ok=True)
-        figure.savefig(path, dpi=150)
+
+
+def save(figure: Figure, path: Path | BytesIO) -> None:
+    """Write a figure to a file. A PNG gets a light compression, because the usual one takes as long as drawing."""
+    options: dict[str, Any] = {"pil_kwargs": {"compress_level": 3}}
+    if isinstance(path, Path):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        options = options if path.suffix == ".png" else {}
+    figure.savefig(path, dpi=150, **options)
 
 
 def arrowhead(heading: float) -> Outline:
