@@ -79,11 +79,14 @@ class RelativePoses:
         is_measured = solution.graph.is_trusted[i] & solution.graph.is_trusted[j]
         self._step_noise = np.zeros((len(solution.fit.poses), 3, 3))
         self._step_noise[i[is_measured]] = _core.invert_3x3(information[is_measured]) / 3
-        self._parameters: tuple[Parameter, ...] = ()
+        parameters: tuple[Parameter, ...] = ()
         self._moved = np.zeros((len(solution.fit.poses), 3, 0))
         """The derivative (N, 3, p) of every pose by the calibration parameters."""
         if (evidence := solution.find_evidence(np.arange(len(solution.fit.poses)))) is not None:
-            self._parameters, self._moved = evidence.parameters, evidence.moved.reshape(len(self._moved), 3, -1)
+            parameters = evidence.parameters
+            self._moved = evidence.moved.reshape(len(self._moved), 3, -1)
+        self._columns = {parameter: k for k, parameter in enumerate(parameters)}
+        self._parameter_covariance = self._view.sensors.calibration.covariance_of(parameters)
 
     def _sample(self, piece: Piece, segment: Segment, stamps: Array) -> Samples:
         start = int(np.searchsorted(stamps, max(piece.first / KEYFRAMES_PER_SECOND, piece.key.begin)))
@@ -128,14 +131,14 @@ class RelativePoses:
         tangents = jacobian @ joint @ jacobian.swapaxes(1, 2)
         tangents += move_covariance(self._step_noise[a.rows], relative) + self._step_noise[b.rows]
         moved = by_ego @ self._moved[a.rows] + by_peer @ self._moved[b.rows]
-        for k, parameter in enumerate(self._parameters):
-            if parameter == Parameter("lag", (ego.key.robot,)):
-                moved[:, :, k] += np.einsum("tij,tj->ti", back, a.twists)
-            elif parameter == Parameter("lag", (peer.key.robot,)):
-                moved[:, :, k] -= b.twists
-            elif parameter == RANGE_SCALE and not self._has_world_scale(peer):
-                moved[:, :2, k] = -se2.inverse(relative)[:, :2]  # It stretches the team, and no residual shows that.
-        tangents += moved @ self._view.sensors.calibration.covariance_of(self._parameters) @ moved.swapaxes(1, 2)
+        if (k := self._columns.get(Parameter("lag", (ego.key.robot,)))) is not None:
+            moved[:, :, k] += np.einsum("tij,tj->ti", back, a.twists)
+        if (k := self._columns.get(Parameter("lag", (peer.key.robot,)))) is not None:
+            moved[:, :, k] -= b.twists
+        if (k := self._columns.get(RANGE_SCALE)) is not None and not self._has_world_scale(peer):
+            moved[:, :2, k] = -se2.inverse(relative)[:, :2]  # It stretches the team, and no residual shows that.
+        weighted = np.tensordot(moved, self._parameter_covariance, 1)  # One large product beats many small ones.
+        tangents += weighted @ moved.swapaxes(1, 2)
         tangents = (tangents + tangents.swapaxes(1, 2)) / 2
         return Pair(peer, a, b, relative, with_second_order(relative, first_order(relative, tangents)), tangents)
 

@@ -33,6 +33,7 @@ from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.measurements import LONGEST, Measurement, known_at
 from dgorl.replay import Replay, Tick, known_starts, localize
+from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.ambiguity import Rival, adopt_better, find_rivals
 from dgorl.tools.smoothing.batch import Batch, Priors, optimize_batch
@@ -110,7 +111,7 @@ class Smoothed:
 
     def _without_faults(self, live: Estimate, name: str) -> PeerEstimate:
         """Return a peer's live estimate, as inconsistent if it was located during a fault that was found only later."""
-        peer = replace(live.peers[name], jumps=0)  # Smoothed peers count no jumps.
+        peer = changed(live.peers[name], jumps=0)  # Smoothed peers count no jumps.
         for robot in (name, live.robot) if peer.status in (Status.TRACKED, Status.POSITION) else ():
             if any(fault.start <= live.stamp <= fault.end for fault in self._faults.get(robot, ())):
                 reason = because(ReasonCode.INCONSISTENT, robot=robot)
@@ -136,7 +137,7 @@ def smooth(
     configuration = settings if isinstance(settings, Configuration) else log.settings(settings)
     smoother = Smoother(log, configuration, initial)
     replay = localize(log, configuration, initial=initial, egos=egos)
-    return smoother.smooth(list(smoother.follow(replay)))
+    return smoother.smooth(list(smoother.follow(replay, for_controllers=True)))
 
 
 class Smoother:
@@ -158,19 +159,23 @@ class Smoother:
         self._log, self._configuration = apply_corrections(log, configuration)
         self._initial, self._causal = initial, CausalRun()
 
-    def follow(self, replay: Replay, ticks: Iterable[Tick] | None = None) -> Iterator[Tick]:
+    def follow(
+        self, replay: Replay, ticks: Iterable[Tick] | None = None, *, for_controllers: bool = False
+    ) -> Iterator[Tick]:
         """Yield the updates of a replay without their graphs, which hold whole windows, and record its checkpoints.
 
-        ``ticks`` is an iterator over the replay that the caller has wrapped, for example to show progress.
+        ``ticks`` is an iterator over the replay that the caller has wrapped, for example to show progress. The
+        maneuvers and the fresh data are costly, and are kept only ``for_controllers``.
         """
+        omitted: dict[str, Any] = {} if for_controllers else {"maneuvers": {}, "fresh": {}}
         for tick in replay if ticks is None else ticks:
             if (checkpoint := replay.checkpoint) is not None:
                 self._causal.note(checkpoint)
             light = {
-                ego: replace(e, _graph=partial(optimized_graph, ego, None, None, {}))
+                ego: replace(e, _graph=partial(optimized_graph, ego, None, None, {}), **omitted)
                 for ego, e in tick.estimates.items()
             }
-            for peer in (peer for estimate in light.values() for peer in estimate.values()):
+            for peer in (peer for estimate in light.values() for peer in estimate.peers.values()):
                 vars(peer)  # This computes its texts. Unread, they would keep the whole update in memory.
             yield replace(tick, estimates=light)
 
@@ -224,8 +229,7 @@ class Smoother:
             measurements = (m for step in log.live.steps for part in step.admitted for m in part.measurements)
         span = min(self._configuration.history / 2, LONGEST)  # The store rejects data that is older than its history.
         for index, part in groupby(sorted(measurements, key=known_at), lambda m: ceil(known_at(m) / span)):
-            for measurement in part:
-                store.add(measurement)
+            store.extend(part)
             store.accept(index * span + 1e-6, checkpoint_due=True)
         return store.view
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 import numpy as np
 
@@ -12,6 +11,7 @@ from dgorl.configuration import StatusLimits
 from dgorl.estimate import Estimate, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.team_frame import compose_team_pose, find_site_pose, located_by_odometry, step_from
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 
 
@@ -32,7 +32,7 @@ def with_team_pose(
     if name == smoothed.robot:
         return smoothed
     if name not in located_by_odometry(smoothed):
-        return smoothed if own is None else replace(smoothed, team_pose=None, _frame_loss=TeamFrameStatus.NOT_LOCATED)
+        return smoothed if own is None else changed(smoothed, team_pose=None, _frame_loss=TeamFrameStatus.NOT_LOCATED)
     # An odometry frame still restarts with its odometry, so its jumps count.
     counted = own or next(filter(None, (each.team_pose for each in live.values())), None)
     jumps = 0 if frame == WORLD or counted is None else counted.jumps
@@ -42,8 +42,8 @@ def with_team_pose(
 
 def _with_pose(smoothed: Estimate, pose: TeamPose | TeamFrameStatus) -> Estimate:
     if isinstance(pose, TeamPose):
-        return replace(smoothed, team_pose=pose)
-    return replace(smoothed, team_pose=None, _frame_loss=pose)
+        return changed(smoothed, team_pose=pose)
+    return changed(smoothed, team_pose=None, _frame_loss=pose)
 
 
 def _find_reference(live: Mapping[str, Estimate]) -> tuple[str, str, Array] | None:
