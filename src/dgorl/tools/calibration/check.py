@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import islice
-from math import ceil
+from math import ceil, floor
 from typing import Any
 
-from dgorl.configuration import Configuration
+from dgorl.configuration import Configuration, merge
 from dgorl.logs.log import Log
+from dgorl.measurements import known_at
 from dgorl.replay import replay
 from dgorl.runtime.backports import StrEnum
 from dgorl.tools.evaluation.metrics import figures
@@ -17,6 +18,8 @@ from dgorl.tools.evaluation.records import collect
 
 LONGEST_REPLAY_S = 600.0
 """Only this much of a log is replayed. Settings matter most at first, before the online calibration has converged."""
+SCORED_UPDATES = 120
+"""Errors last for seconds, so more updates than these hardly change a score."""
 RMSE_RATIO, SHARE_STEP = 1.1, 0.05
 """Smaller changes of the RMSE and of a share count as none, because replays of similar settings differ that much."""
 ENOUGH_COVERAGE = 0.95
@@ -99,9 +102,17 @@ def describe_check(check: ReplayCheck) -> tuple[str, str]:
 
 
 def _score(log: Log, configuration: Configuration, initial: str) -> Scores:
+    if log.live is None:  # A journal has its own update times.
+        configuration = merge(configuration, {"period": _choose_period(log, configuration.period)}, "calibration")
     ticks = islice(replay(log, configuration, initial=initial), ceil(LONGEST_REPLAY_S / configuration.period))
     found: Mapping[str, Any] = figures(collect(ticks, log.truth).between_robots())
     return Scores(found["tracked_fraction"] or 0.0, found["position_rmse_m"], found["coverage_95"])
+
+
+def _choose_period(log: Log, period: float) -> float:
+    """Return a multiple of the ``period`` in seconds that gives enough updates. No update depends on another."""
+    duration = min(known_at(log.measurements[-1]) - known_at(log.measurements[0]), LONGEST_REPLAY_S)
+    return period * max(floor(duration / (SCORED_UPDATES * period)), 1)
 
 
 def _gains(old: Scores, new: Scores) -> bool:

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
 
 from dgorl import _core, se2
 from dgorl.configuration import Motion
-from dgorl.estimator.store.segments import motion_values, odometry_row
+from dgorl.estimator.store.segments import Row, motion_values, odometry_row
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Odometry
 from dgorl.se2 import Array
 from dgorl.tools.evaluation.records import truth_at
 
-Rows = Mapping[str, Array]
-"""The odometry of each robot, as an array with one row per measurement in the format of the C++ core."""
+Rows = Mapping[str, Sequence[Row]]
+"""The odometry of each robot, with one row per measurement in the format of the C++ core."""
 MIN_EXTENT_M = 0.5
 """A robot's odometry is calibrated only if its true positions extend over more than this many meters."""
 
@@ -38,11 +38,11 @@ class Spans:
 def odometry_of(log: Log) -> Rows:
     """Return the odometry of all robots that move."""
     moving = [robot for robot, poses in log.truth.items() if np.ptp(poses[:, 1:3], axis=0).max() > MIN_EXTENT_M]
-    rows: dict[str, list[tuple[float, ...]]] = {robot: [] for robot in moving}
+    rows: dict[str, list[Row]] = {robot: [] for robot in moving}
     for m in log.measurements:
         if isinstance(m, Odometry | Displacement) and m.robot in rows:
             rows[m.robot].append(odometry_row(m))
-    return {robot: np.array(sorted(known)) for robot, known in rows.items() if known}
+    return {robot: sorted(known) for robot, known in rows.items() if known}
 
 
 def spans(rows: Rows, truth: Mapping[str, Array], motions: Mapping[str, Motion], seconds: float) -> Spans:
@@ -71,14 +71,14 @@ def spans(rows: Rows, truth: Mapping[str, Array], motions: Mapping[str, Motion],
     return Spans(np.concatenate(stamps), np.concatenate(errors), np.concatenate(steps))
 
 
-def _motions(odometry: Array, motion: Motion, length: int) -> Iterator[tuple[int, Array]]:
+def _motions(odometry: Sequence[Row], motion: Motion, length: int) -> Iterator[tuple[int, Array]]:
     """Cut each stretch of continuous odometry into intervals of ``length`` keyframes.
 
     For each stretch, yield the index of its first complete interval, and the motions (S, length, 3) between keyframes
     in its S complete intervals.
     """
     trajectory = _core.Trajectory(motion_values(motion))
-    trajectory.add(odometry.tolist())
+    trajectory.add(odometry)
     for segment in trajectory.segments:
         begin, end = -(-segment.first // length), segment.last // length
         if end > begin:
