@@ -10,12 +10,12 @@ The estimate is a pure function of the accepted measurements, the configuration 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from numbers import Real
 from threading import RLock
-from typing import NoReturn
+from typing import NoReturn, get_args
 
 import numpy as np
 
@@ -67,6 +67,7 @@ from dgorl.sensing.height_offsets import has_height_offsets
 from dgorl.sensing.nlos_flags import FlagCheck
 
 _POSES = (RelativePose, Fix)
+_NEEDS_NO_NOTE = frozenset(get_args(Measurement)) - set(_POSES)
 
 
 def _refuse_copy(self: object) -> NoReturn:
@@ -144,6 +145,14 @@ class Team:
             self._recent.add(corrected)
         for listener in self.listeners:
             listener(measurement)
+
+    def replay(self, measurements: Sequence[Measurement]) -> None:
+        """Add measurements of a recording, as :meth:`add` does. No prediction will know them."""
+        if self.listeners or self.configuration.corrections or not _NEEDS_NO_NOTE.issuperset(map(type, measurements)):
+            for measurement in measurements:
+                self.add(measurement)
+        else:
+            self._arrivals.extend(measurements)
 
     def _is_in_world(self, pose: RelativePose | Fix) -> bool:
         return self.history.can_have_fixes(pose.robot) if isinstance(pose, Fix) else pose.reference == WORLD

@@ -256,6 +256,9 @@ def _add_part(team: TeamEstimator, part: Part) -> None:
     """Give an estimator a batch of measurements, and the message timings from which it estimates clock offsets."""
     if part.stop is not None and isinstance(team, Team):
         team.add_stop(*part.stop)
+    if part.clock is None and isinstance(team, Team):
+        team.replay(part.measurements)
+        return
     if part.clock is None or not isinstance(team, Team | ClockedTeam):
         for measurement in part.measurements:
             team.add(measurement)

@@ -133,9 +133,9 @@ class Corrector:
         """Return the corrected measurement, or None if it is left out."""
         m: Measurement | None = measurement
         for rule in self._rules:
-            if m is None or rule.robot not in (None, robots_of(m)[0]):
+            if m is None or (rule.robot is not None and rule.robot != robots_of(m)[0]):
                 continue
-            if isinstance(m, Movement):
+            if isinstance(m, (Odometry, Displacement)):
                 m = _correct_odometry(rule, m) if "odometry" in rule.sensors else m
             elif isinstance(m, YawRate):
                 m = _correct_gyro(rule, m) if "gyro" in rule.sensors else m
@@ -188,5 +188,11 @@ def _correct_fix(rule: Correction, m: Fix) -> Fix | None:
 def _correct_scalar(rule: Correction, m: Scalar) -> Scalar | None:
     if m.stamp < first_stamp(rule):
         return m
-    kind, stamp, ends = kind_of(m), shift_time(rule, m.stamp), rename_ends(rule, *robots_of(m))
-    return None if ends is None or abs(stamp) > LARGEST else kind.measured(*ends, stamp, *kind.values(m)[3:])
+    given = robots_of(m)
+    stamp, ends = shift_time(rule, m.stamp), rename_ends(rule, *given)
+    if ends is None or abs(stamp) > LARGEST:
+        return None
+    if stamp == m.stamp and ends == given:
+        return m
+    kind = kind_of(m)
+    return kind.measured(*ends, stamp, *kind.values(m)[3:])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from math import floor, inf
 
@@ -24,6 +24,10 @@ class Arrivals:
     def add(self, measurement: Measurement) -> None:
         """Queue a measurement."""
         self._new.append(measurement)
+
+    def extend(self, measurements: Sequence[Measurement]) -> None:
+        """Queue several measurements."""
+        self._new.extend(measurements)
 
     def take(self, checkpoint: float = -inf, ego: str | None = None) -> list[Measurement]:
         """Remove and return the queued measurements, except late ones that would change the last checkpoint.
