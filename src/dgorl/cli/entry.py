@@ -5,6 +5,7 @@ This module imports nothing large, so that Ctrl-C works from the first moment.
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from types import FrameType
@@ -31,6 +32,7 @@ def start() -> int:
     except KeyboardInterrupt:  # The signal came just before or after `main` had its own handlers.
         code = report_interrupt()
     exit_if_any_runs(code)
+    gc.freeze()  # The interpreter would search all objects for cycles, several times, before it exits.
     return code
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import nullcontext
 from importlib import import_module
 from io import TextIOWrapper
 
@@ -13,6 +14,7 @@ from dgorl.cli.signals import exit_code_after, interruptible
 from dgorl.errors import DgorlError
 from dgorl.io.input_files import remembering_pipes
 from dgorl.io.text import nearest, printable
+from dgorl.runtime.resources import gc_frozen, gc_paused
 
 GROUPS = {
     "Recorded logs": {
@@ -91,7 +93,8 @@ def _dispatch(arguments: list[str]) -> int:
 
         complete(command, arguments[1] if len(arguments) > 1 else None, COMMANDS)
     elif command in COMMANDS:
-        module = import_module(f"dgorl.cli.commands.{command}")
+        with gc_paused():
+            module = import_module(f"dgorl.cli.commands.{command}")
         if hasattr(module, "start"):  # A robot's commands log usage errors as JSON, and split off ROS's arguments.
             module.start(arguments[1:])
         else:
@@ -99,7 +102,8 @@ def _dispatch(arguments: list[str]) -> int:
 
             if sum(word.partition("=")[0] == "--config" for word in arguments) > 1:
                 print("Warning: only the last --config is read. Put all settings into one file.", file=sys.stderr)
-            module.main(parse(module.Options, command, module.__doc__, arguments[1:]))
+            with gc_frozen() if command in GROUPS["Recorded logs"] else nullcontext():
+                module.main(parse(module.Options, command, module.__doc__, arguments[1:]))
     else:
         message = f"unknown command `{command}`{nearest(command, COMMANDS)}" if command else "no command given"
         print(f"dgorl: {printable(message)}\n\n{_overview()}", file=sys.stderr)

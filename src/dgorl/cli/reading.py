@@ -12,7 +12,7 @@ from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, T
 
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.runtime.resources import gc_paused
 

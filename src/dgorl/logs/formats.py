@@ -12,8 +12,8 @@ from dgorl.configuration import load_members
 from dgorl.errors import LogError
 from dgorl.io.size_limits import ROBOTS
 from dgorl.logs import ulog
-from dgorl.logs.bags.bag import is_bag
-from dgorl.logs.bags.read import GUESSED, BagOptions, read_bag
+from dgorl.logs.bags.files import is_bag
+from dgorl.logs.bags.options import GUESSED, BagOptions
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.convert.g2o import read_g2o
 from dgorl.logs.convert.tum import read_tum
@@ -22,7 +22,6 @@ from dgorl.logs.folder_files import has_odometry_tables
 from dgorl.logs.log import Log, select
 from dgorl.logs.mrclam import read_mrclam
 from dgorl.logs.pyfg import read_pyfg
-from dgorl.protocol.journal.schema import is_journal
 
 
 def read(
@@ -110,6 +109,8 @@ def detect(path: Path) -> Format:
         return _BY_SUFFIX[path.suffix.lower()]
     if is_bag(path):
         return Format.BAG
+    from dgorl.protocol.journal.schema import is_journal  # Other formats do not need the packages of a live team.
+
     if is_journal(path):
         return Format.JOURNAL
     if path.suffix.lower() in (".csv", ".tsv") or path.name.lower() == "team.yaml":
@@ -139,11 +140,13 @@ def _detect_folder(path: Path) -> Format:
 
 def _read(path: Path, found: Format, bag: BagOptions, landmarks: bool, needs_links: bool) -> Log:
     if found is Format.BAG:
+        from dgorl.logs.bags.read import read_bag  # Only bags need the extra `ros` and its readers.
+
         return read_bag(path, bag)
     if found is Format.MRCLAM:
         return read_mrclam(path, landmarks)
     if found is Format.JOURNAL:
-        from dgorl.logs.journal import read_journal  # Other formats do not need the packages of a live team.
+        from dgorl.logs.journal import read_journal
 
         return read_journal(path)
     if found is Format.FOLDER:

@@ -147,9 +147,9 @@ def gc_paused() -> Iterator[None]:
     try:
         yield
     finally:
-        if not gc.get_freeze_count():
-            # This moves the new objects to the oldest generation at once, which would otherwise take two scans.
-            gc.freeze()
+        was_frozen = gc.get_freeze_count() > 0
+        gc.freeze()  # The new objects skip the young generations, which would otherwise take two scans.
+        if not was_frozen:
             gc.unfreeze()
         if before:
             gc.enable()

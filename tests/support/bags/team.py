@@ -14,7 +14,7 @@ from scipy.spatial.transform import Rotation
 
 from dgorl import se2
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Range
 from tests.support.bags.recorder import Format, Recorded, message, store, write_bag

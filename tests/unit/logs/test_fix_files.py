@@ -14,7 +14,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import map_text
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.convert.targets import target_of, write
 from dgorl.logs.log import in_order
 from dgorl.logs.writer import write_folder

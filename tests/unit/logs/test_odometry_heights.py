@@ -15,7 +15,7 @@ from dgorl import Height, Scenario
 from dgorl.cli.commands import calibrate, convert, inspect, ros2
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.odometry_heights import HeightSampler, Position
 from dgorl.logs.writer import write_folder

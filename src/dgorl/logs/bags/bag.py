@@ -103,6 +103,9 @@ class Bag:
         def of(recording: Recording) -> Iterator[Record]:
             for file in recording.files:
                 with reporting_damage(file.name):
+                    if not self._merged.duplicated:
+                        yield from file.records(channels)
+                        continue
                     for record in file.records(channels):
                         topic = record[0].topic
                         is_unique = topic not in self._merged.duplicated

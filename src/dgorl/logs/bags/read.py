@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ from dgorl.logs.bags.harvest import ExtractedData, MessageCallback, measurement_
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import Antenna, BagMap, uses
 from dgorl.logs.bags.naming import robot_in_topic
+from dgorl.logs.bags.options import GUESSED, BagOptions, Watch
 from dgorl.logs.bags.robot_fixes import OperatorPoses, RobotFixes
 from dgorl.logs.bags.robot_lifts import RobotLifts, apply_lifts
 from dgorl.logs.bags.robot_motion import WRITE_A_MAP, Account, RobotMotion, Stream, whole_messages
@@ -34,32 +35,11 @@ from dgorl.sensing.kinds import robots_of
 from dgorl.sensing.lifts import Lift
 from dgorl.sensing.screening import screen
 
-Watch = Callable[[Iterable[Any], int], Iterable[Any]]
-"""Wraps an iterable of messages, given their total count, so that a caller can show progress."""
 _MAY_BE_A_RADIO = re.compile(
     r"uwb|ranging|rssi|linktrack|dwm\d|pozyx|beacon|anchor|decawave|qorvo|nooploop", re.IGNORECASE
 )
 LISTED_TOPICS = 12
 """The largest number of unused topics that the note to the user lists by name."""
-
-
-@dataclass(frozen=True)
-class BagOptions:
-    """Options for reading a bag.
-
-    ``map`` is a topic map; without it, one is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
-    further bags of the same experiment, such as those of the other robots. ``config`` is a file of settings, which may
-    declare anchors as beacons, and tags.
-    """
-
-    map: Path | None = None
-    msgs: Path | None = None
-    watch: Watch = lambda messages, _: messages
-    more: tuple[Path, ...] = ()
-    config: Path | None = None
-
-
-GUESSED = BagOptions()
 
 
 def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:

@@ -10,7 +10,7 @@ from dgorl.configuration import supplied_settings
 from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.account import ReadReport
-from dgorl.logs.bags.read import GUESSED, BagOptions
+from dgorl.logs.bags.options import GUESSED, BagOptions
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.logs.truth import with_truth_from

@@ -19,7 +19,7 @@ from dgorl.errors import LogError
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.measurements import Movement, YawRate
 from dgorl.protocol.journal.read import contents

@@ -14,7 +14,7 @@ from rosbags.rosbag1 import Writer
 
 from dgorl.errors import LogError
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.convert.mcap import write_mcap as export
 from tests.support.bags import team
 from tests.support.bags.recorder import Format, Recorded, store

@@ -16,7 +16,7 @@ from dgorl.errors import LogError
 from dgorl.logs import formats
 from dgorl.logs.bags.map_file import read_map
 from dgorl.logs.bags.mapping import map_text
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.measurements import Bearing, Displacement, Height, Range, RelativePose, Rssi
 from tests.support.bags.recorder import Recorded, message, odometry, store, write_bag

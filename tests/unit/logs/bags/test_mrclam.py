@@ -12,7 +12,7 @@ import pytest
 from dgorl import se2
 from dgorl.configuration import Configuration
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log, in_order
 from dgorl.measurements import Bearing, Displacement, Odometry, Range
 from dgorl.replay import replay

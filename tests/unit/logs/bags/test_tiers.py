@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from dgorl.logs import formats
-from dgorl.logs.bags.read import BagOptions
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement, Range
 from tests.support.recordings import recording

@@ -7,6 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from importlib import import_module
+from operator import itemgetter
 from pathlib import Path
 from types import ModuleType
 from typing import BinaryIO
@@ -87,7 +88,7 @@ class ChunkedFile(StorageFile):
                 if not wanted.keys().isdisjoint(chunk.counts):
                     messages = self._messages(file, chunk)
                     found = [(wanted[key], time, bytes(data)) for key, time, data in messages if key in wanted]
-                    yield from sorted(found, key=lambda record: record[1])
+                    yield from sorted(found, key=itemgetter(1))
 
     @abstractmethod
     def _scan(self, file: BinaryIO) -> None:

@@ -68,15 +68,18 @@ class McapFile(ChunkedFile):
         content = memoryview(file.read(chunk.size))
         if content[0] == _CHUNK:
             content = _unpack_chunk(content[_RECORD.size :])
-        offset = 0
-        while offset < len(content):
-            op, size = _RECORD.unpack_from(content, offset)
-            start, offset = offset + _RECORD.size, offset + _RECORD.size + size
-            if offset > len(content):
+        offset, end = 0, len(content)
+        read_record, record_bytes = _RECORD.unpack_from, _RECORD.size
+        read_header, header_bytes = _MESSAGE_HEADER.unpack_from, _MESSAGE_HEADER.size
+        while offset < end:
+            op, size = read_record(content, offset)
+            start = offset + record_bytes
+            offset = start + size
+            if offset > end:
                 raise ValueError("a record extends beyond its chunk")
             if op == _MESSAGE:
-                key, _, time, _ = _MESSAGE_HEADER.unpack_from(content, start)
-                yield key, time, content[start + _MESSAGE_HEADER.size : offset]
+                key, _, time, _ = read_header(content, start)
+                yield key, time, content[start + header_bytes : offset]
             elif op in (_SCHEMA, _CHANNEL):
                 self._register(op, content[start:offset])
 
