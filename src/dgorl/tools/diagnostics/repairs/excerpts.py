@@ -12,6 +12,7 @@ from math import inf
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration, Correction, SensorName
 from dgorl.estimator.sensors.gyro import GYRO, GyroFusion, build_context
@@ -25,6 +26,8 @@ from dgorl.tools.diagnostics.repairs.tuning import TUNING
 
 _REST_S = 3.0
 """A gyro's bias is taken from at most this many seconds of the last standstill before a window."""
+_SHORTEST_REST_S = 1.0
+"""A shorter stop is no standstill. The robot may still be turning, which would pass for a bias."""
 _STEP_S, _STEP_RAD = 0.21, 0.2
 """Odometry steps are merged up to this duration and this turn."""
 
@@ -114,13 +117,23 @@ def _raw_motion(
     wheels, gyro = streams.wheels[robot], streams.gyros.get(robot)
     ends, spans = _corrected(wheels.end, rules, "odometry", robot), [(low, high)]
     is_still = np.abs(wheels.move) + np.abs(wheels.turn) < GYRO.stationary_speed * (wheels.end - wheels.start)
-    if gyro is not None and len(rests := ends[is_still & (ends < low)]):
-        spans.append((rests[-1] - _REST_S, rests[-1]))
+    if gyro is not None and (rest := _find_last_rest(ends[ends < low], is_still[ends < low])):
+        spans.append(rest)
     chosen: list[Measurement] = [wheels.steps[k] for k in _within(ends, spans)]
     if gyro is not None:
         samples = [gyro.samples[k] for k in _within(_corrected(gyro.stamp, rules, "gyro", robot), spans)]
         chosen = [*streams.usable(samples, rules), *chosen]
     return list(_corrector(rules).apply_all(chosen))
+
+
+def _find_last_rest(ends: Array, is_still: NDArray[np.bool_]) -> tuple[float, float] | None:
+    """Return the span in seconds of the last standstill that shows a gyro's bias, given the ends of some steps."""
+    first, stop = np.flatnonzero(np.diff(is_still, prepend=False, append=False)).reshape(-1, 2).T
+    lasting = np.flatnonzero(ends[stop - 1] - ends[first] >= _SHORTEST_REST_S)
+    if not len(lasting):
+        return None
+    began, ended = ends[first[lasting[-1]]], ends[stop[lasting[-1]] - 1]
+    return max(began + _SHORTEST_REST_S / 2, ended - _REST_S), ended
 
 
 def _fuse_gyro(raw: Sequence[Measurement], context: Context) -> tuple[list[Movement], float]:
