@@ -12,6 +12,7 @@ import pytest
 from dgorl import Localizer, Odometry, Range, localize
 from dgorl.cli.watch_table import remarks
 from dgorl.estimator.pipeline import algorithm_3 as pipeline
+from dgorl.findings import Code, Level
 from dgorl.live.ros2.messages import status
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
@@ -125,3 +126,19 @@ def test_a_live_team_names_the_radio_everywhere(tmp_path: Path) -> None:
     (finding,) = check_incidents(journal, journal.settings())
     assert "the radio of r3 was silent from t = 20.0" in finding.what
     assert not list(check_incidents(crop(journal, TimeSpan(5.0, 20.0)), journal.settings()))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("silent_until", "excess_m", "level"), [(75, 1.5, Level.NOTE), (75, 0.0, Level.WARNING), (120, 1.5, Level.WARNING)]
+)
+def test_a_silence_that_ends_among_obstacles_is_only_a_note(silent_until: float, excess_m: float, level: Level) -> None:
+    log = circling_team(110, lambda t, pair: "r3" in pair and 40 < t < silent_until)
+    rows = [
+        replace(m, range=m.range + excess_m)
+        if isinstance(m, Range) and m.peer == "r2" and m.stamp % 10 > 6 and m.stamp > 30
+        else m
+        for m in log.measurements
+    ]
+    findings = check_incidents(replace(log, measurements=tuple(rows)), log.settings(), with_obstacles=True)
+    assert [each.level for each in findings if each.code is Code.RADIO_SILENT] == [level]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
@@ -10,7 +11,7 @@ from dgorl.estimator.events import Event
 from dgorl.estimator.sensors.odometry_faults import OdometryFaults
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.estimator.tracking.fix_tests import Source
-from dgorl.findings import Finding, note, warning
+from dgorl.findings import Code, Finding, Level, note, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
 from dgorl.replay import Tick, replay
@@ -23,6 +24,11 @@ from dgorl.tools.evaluation.outages import judge_outages, outages_in
 from dgorl.tools.evaluation.overturned import find_overturned
 from dgorl.tools.evaluation.records import graphs_of
 from dgorl.tools.evaluation.stalls import describe_stalls, list_stalls
+
+_BEHIND_WALLS = (
+    "it has returned, and obstacles block other ranges, so walls probably cut its links; "
+    "set `site_map`, or check its power and cable if this recurs in the open"
+)
 
 
 def check_incidents(
@@ -65,12 +71,17 @@ def check_incidents(
             blocked[checkpoint.stamp] = _count_recent_ranges(tick)
         accepted = (each for track in checkpoint.tracks for each in track.fix_tests.accepted)
         sources |= {(each.key.robot, each.has_heading): each for each in accepted}
+        end = tick.stamp
         if with_stalls:
-            odometry_faults, end = checkpoint.odometry_faults_after(odometry_faults), tick.stamp
+            odometry_faults = checkpoint.odometry_faults_after(odometry_faults)
     if (ranges := sum(blocked.values(), BlockedRanges())).is_notable:
         advice = ranges.advise(has_map=configuration.site_map is not None)
         yield (warning if ranges.is_harmful else note)(FIT, ranges.describe_share(), advice)
-    yield from judge_outages(outages)
+    has_unmapped_walls = ranges.is_notable and configuration.site_map is None
+    for finding in judge_outages(outages):
+        has_returned = finding.code is Code.RADIO_SILENT and finding.data["until"] < end
+        is_explained = has_returned and has_unmapped_walls
+        yield replace(finding, level=Level.NOTE, advice=_BEHIND_WALLS) if is_explained else finding
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in odometry_faults.items()}
     stalls = list_stalls(spans, find_overturned(events), links)
