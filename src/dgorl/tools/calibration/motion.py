@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
@@ -145,13 +145,11 @@ def _fit_scales_and_lag(
 
     parameters, free = np.array([1.0, _guess_angular_scale(rows, truth), 0.1]), np.ones(3, dtype=bool)
     min_sensitivity = MIN_SENSITIVITY * interval_s / SHORT_INTERVAL_S
+    slopes, differentiated_at = np.empty(0), np.full(3, np.inf)
     for step in range(12):
         current = evaluate(parameters)
-        both = [
-            (evaluate(parameters + change).error, evaluate(parameters - change).error)
-            for change in np.diag(DERIVATIVE_STEPS)
-        ]
-        slopes = np.stack([(a - b) / (2 * size) for (a, b), size in zip(both, DERIVATIVE_STEPS, strict=True)], axis=-1)
+        if (np.abs(parameters - differentiated_at) > DERIVATIVE_STEPS).any():  # Nearer slopes are the same.
+            slopes, differentiated_at = _differentiate(evaluate, parameters, current.error), parameters
         use = np.isfinite(current.error).all(axis=1) & (np.abs(slopes).max(axis=(1, 2)) > min_sensitivity)
         if use.sum() < FEWEST:
             return {}, Motion()
@@ -172,6 +170,14 @@ def _fit_scales_and_lag(
     return {
         name: interval(parameters[k], half[k], least=0.0) for k, name in enumerate(PARAMETERS) if free[k]
     }, _motion_settings(parameters)
+
+
+def _differentiate(evaluate: Callable[[Array], Spans], parameters: Array, error: Array) -> Array:
+    """Return the slopes (S, 3, 3) of the ``error`` (S, 3) by the parameters. It is nearly linear in the scales."""
+    changes = np.diag(DERIVATIVE_STEPS)
+    speed, turn, lag = (evaluate(parameters + change).error for change in changes)
+    differences = speed - error, turn - error, (lag - evaluate(parameters - changes[2]).error) / 2
+    return np.asarray(np.stack(differences, axis=-1) / DERIVATIVE_STEPS)
 
 
 def _guess_angular_scale(rows: Rows, truth: Mapping[str, Array]) -> float:

@@ -85,7 +85,7 @@ def robust(design: Array, target: Array) -> Array:
             weight = 1.0 / np.maximum(error, 0.1 * scale)
         else:
             weight = np.maximum(1.0 - (error / (4.685 * scale)) ** 2, 0.0) ** 2
-            if np.allclose(coefficients, before, rtol=1e-6, atol=1e-9):
+            if (np.abs(coefficients - before) <= 1e-9 + 1e-6 * np.abs(before)).all():
                 break
     return coefficients
 
