@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import fields
 from heapq import merge
-from operator import attrgetter, itemgetter
+from operator import attrgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -35,7 +35,7 @@ from dgorl.logs.convert.views import Series, views
 from dgorl.logs.journal import RunStart
 from dgorl.logs.log import Log, Part, find_unreplayed
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
-from dgorl.measurements import ClockReading, Displacement, Odometry, YawRate, known_at
+from dgorl.measurements import ClockReading, Displacement, Odometry, Range, YawRate, known_at
 from dgorl.sensing.kinds import robots_of
 from dgorl.sensing.measurement_arrays import known_times
 
@@ -88,10 +88,10 @@ def write_mcap(log: Log, path: Path, estimates: Iterable[Series] = (), watch: Wa
         writer.set_compression(CompressionMode.STORAGE, CompressionFormat.ZSTD)
         connections: dict[str, Any] = {}
         with writer:
-            for at, topic, kind, data in watch(_messages(log, make, estimates)):
-                if topic not in connections:
-                    connections[topic] = writer.add_connection(topic, kind, typestore=make.types)
-                writer.write(connections[topic], at, data)
+            for message in watch(_messages(log, make, estimates)):
+                if (topic := message.topic) not in connections:
+                    connections[topic] = writer.add_connection(topic, message.kind, typestore=make.types)
+                writer.write(connections[topic], message.at, message.data)
         Path(folder, "bag", "bag.mcap").replace(path)
 
 
@@ -117,7 +117,7 @@ def _check_times(log: Log) -> None:
 def _messages(log: Log, make: MessageFactory, estimates: Iterable[Series]) -> Iterator[TimedMessage]:
     """Yield all ROS messages of the MCAP file in time order, beginning with the description of the log."""
     streams = _measurements(log, make), _unreplayed(log, make), *views(log, make, estimates)
-    merged = merge(*streams, key=itemgetter(0))
+    merged = merge(*streams, key=attrgetter("at"))
     first = next(merged, None)
     starts = {robot: (start.stamp, start.pose) for robot, start in log.starts.items()}
     live = log.live.robot if log.live else None
@@ -179,9 +179,11 @@ def _list_floats(kind: type) -> list[str]:
 
 _FREQUENT: Mapping[type, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
     kind: (attrgetter(*_list_floats(kind)), attrgetter(*(each.name for each in fields(kind) if each.type != "float")))
-    for kind in (Odometry, YawRate)
+    for kind in (Odometry, YawRate, Range)
 }
 """The classes that make up most of a log, each with the getters of its floats and of its other fields."""
+_MOST_TEMPLATES = 2000
+"""Ranges that each state their own σ or exchange number share no template, so the number is bounded."""
 
 
 class _Encoder:
@@ -199,9 +201,11 @@ class _Encoder:
             return self._make.timed(at, *self._build(measurement, at, part))
         get_floats, get_others = _FREQUENT[kind]
         key = kind, get_others(measurement)
-        if key not in self._templates:
-            self._templates[key] = self._make_template(measurement)
-        return self._templates[key](at, get_floats(measurement))
+        if (template := self._templates.get(key)) is None:
+            if len(self._templates) >= _MOST_TEMPLATES:
+                return self._make.timed(at, *self._build(measurement, at, part))
+            template = self._templates[key] = self._make_template(measurement)
+        return template(at, get_floats(measurement))
 
     def _make_template(self, example: Any) -> MessageTemplate:
         """Return the template for the measurements that differ from an example only in their floats."""

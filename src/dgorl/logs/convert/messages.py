@@ -16,6 +16,7 @@ from struct import Struct, pack
 from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
+import msgspec
 import numpy as np
 
 from dgorl.measurements import ClockReading, Measurement
@@ -32,7 +33,7 @@ FIELDS_ADDED_IN = {"gyro_aided": 2, "nlos_probability": 3, "by_operator": 6}
 
 _MARKED_NANOSECONDS = 0x71FEF9C1 * 10**9 + 0x31FDF8C0
 _MARKED_FLOAT = -pi * 1e-200
-"""The bytes of these values occur in no text and in no constant of a message."""
+"""The eight bytes of each of these values occur in no text, and in no plausible number of a message."""
 
 TICK = f"{PACKAGE}/Tick"
 TICK_DEFINITION = """\
@@ -48,7 +49,7 @@ uint64[] started
 """
 
 
-class TimedMessage(NamedTuple):
+class TimedMessage(msgspec.Struct, frozen=True, gc=False):
     """A serialized message with its recording time in nanoseconds, its topic and the name of its type."""
 
     at: int
@@ -62,9 +63,8 @@ def nanoseconds(stamp: float) -> int:
 
     ROS has no negative times, so an update that came before a log's first measurement at 0 s is recorded at zero.
     """
-    stamp = max(stamp, 0.0)
     whole = floor(stamp)
-    return whole * 1_000_000_000 + round((stamp - whole) * 1e9)
+    return whole * 1_000_000_000 + round((stamp - whole) * 1e9) if stamp > 0.0 else 0
 
 
 @cache
@@ -111,10 +111,11 @@ class MessageTemplate:
     def __init__(self, make: MessageFactory, topic: str, build: Callable[..., Any], count: int) -> None:
         at = _MARKED_NANOSECONDS
         values = [_MARKED_FLOAT * (k + 1) for k in range(count)]
-        _, self._topic, self._kind, data = make.timed(at, topic, build(at, *values))
-        codes = ["i", "I", *"d" * count]
-        marks = [pack(f"<{code}", value) for code, value in zip(codes, (*divmod(at, 10**9), *values), strict=True)]
-        pieces = re.split(b"(%b)" % b"|".join(map(re.escape, marks)), data)
+        marked = make.timed(at, topic, build(at, *values))
+        self._topic, self._kind = topic, marked.kind
+        codes = "Q" + "d" * count
+        marks = [pack(f"<{code}", value) for code, value in zip(codes, (_pack_time(at), *values), strict=True)]
+        pieces = re.split(b"(%b)" % b"|".join(map(re.escape, marks)), marked.data)
         self._constants = tuple(piece for piece in pieces if piece not in marks)
         layout = (codes[marks.index(piece)] if piece in marks else f"{len(piece)}s" for piece in pieces)
         self._pack = Struct("<" + "".join(layout)).pack
@@ -122,8 +123,14 @@ class MessageTemplate:
 
     def __call__(self, at: int, values: tuple[float, ...]) -> TimedMessage:
         """Return the message with these values, at ``at`` nanoseconds."""
-        data = self._pack(*self._arrange(divmod(at, 1_000_000_000) + values + self._constants))
+        data = self._pack(*self._arrange((_pack_time(at), *values, *self._constants)))
         return TimedMessage(at, self._topic, self._kind, data)
+
+
+def _pack_time(at: int) -> int:
+    """Return the seconds and nanoseconds of a header as one number, because a short mark could occur by chance."""
+    seconds, rest = divmod(at, 1_000_000_000)
+    return seconds | rest << 32
 
 
 class Message(NamedTuple):
