@@ -15,7 +15,7 @@ import numpy as np
 
 from dgorl.configuration import SensorName
 from dgorl.findings import Code
-from dgorl.measurements import Measurement, Movement, Range
+from dgorl.measurements import Displacement, Measurement, Odometry, Range
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 
@@ -39,7 +39,7 @@ def find_clock_skews(measurements: Iterable[Measurement]) -> dict[str, float]:
     for m in measurements:
         if isinstance(m, Range):
             rows[m.robot, m.peer].append((m.stamp, m.range))
-        elif isinstance(m, Movement):
+        elif isinstance(m, (Odometry, Displacement)):
             driven_until[m.robot] = m.end
     series = {link: _as_series(own) for link, own in rows.items() if len(own) >= _LEAST_RANGES}
     pairs = [(a, b) for a, b in sorted(series) if a < b and (b, a) in series and driven_until.keys() >= {a, b}]

@@ -33,11 +33,11 @@ def antennas_of(configuration: Configuration, robot: str) -> Mapping[str, Place]
 def _mounted_on(configuration: Configuration, robot: str) -> Mapping[str, Place]:
     usual = {} if configuration.odometry.get(robot) == "none" else configuration.antennas  # The default is for robots.
     known = configuration.antennas.get(robot, usual.get("default", (0.0, 0.0, 0.0)))
-    places = known if isinstance(known, Mapping) else {"": known}
-    x, y, z = (sum(place[k] for place in places.values()) / len(places) for k in range(3))
+    places = {"": known} if isinstance(known, tuple) else known
+    x, y, z = [sum(axis) / len(places) for axis in zip(*places.values(), strict=True)]
     if robot in configuration.beacons and robot not in configuration.antennas:
         return {"": (0.0, 0.0, z)}  # A beacon's position is that of its antenna, so it takes only the default height.
-    return {"": (x, y, z), **{name: places[name] for name in sorted(places)}}
+    return {"": (x, y, z)} | dict(sorted(places.items()))
 
 
 def needs_origin(configuration: Configuration, *names: str) -> bool:

@@ -18,7 +18,7 @@ from itertools import compress
 from math import hypot, inf, isfinite, isnan, remainder, tau
 from operator import attrgetter, itemgetter
 
-from dgorl.measurements import Displacement, Measurement, Movement, Range, Rssi
+from dgorl.measurements import Displacement, Measurement, Movement, Odometry, Range, Rssi
 from dgorl.sensing.repeats import Run, Variation, follow
 
 RSSI_SENTINELS_DBM = frozenset({0.0, -1.0, 127.0, -127.0, -128.0, 255.0})
@@ -211,9 +211,9 @@ def screen(
     kinds: dict[str, dict[_Link, list[_Sample]]] = defaultdict(lambda: defaultdict(list))
     steps: dict[str, list[Movement]] = defaultdict(list)
     for index, m in enumerate(measurements):
-        if isinstance(m, Movement):
+        if isinstance(m, (Odometry, Displacement)):
             steps[m.robot].append(m)
-        elif isinstance(m, Range | Rssi):
+        elif isinstance(m, _SCREENED):
             link, value = _link_and_value(m)
             if reason := invalid_value(link[0], value):
                 reasons[index] = reason

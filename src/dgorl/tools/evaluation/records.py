@@ -134,7 +134,7 @@ class Records:
         truth: For each robot, rows of t, x, y and heading, shape (N, 4).
         last: The last estimate of each ego robot.
         formations: The measurement graph at each checkpoint.
-        calibrations: The calibration parameters at each checkpoint.
+        calibrations: The calibration parameters at each checkpoint, without their covariance.
         links: For each entry of ``formations``, the newest edges of the optimized graphs.
         readings: The edges of all measurements, with their residuals.
         exchanges: The message statistics of each distributed optimization.
@@ -247,7 +247,8 @@ def collect(
             readings += (edge for graph in graphs for edge in graph.readings)
             left_out += (row for graph in graphs for row in graph.left_out)
         formations |= {e.formation.stamp: e.formation for e in last.values() if e.formation is not None}
-        calibrations |= {e.calibration.stamp: e.calibration for e in last.values() if e.calibration is not None}
+        for stamp, each in {e.calibration.stamp: e.calibration for e in last.values() if e.calibration}.items():
+            calibrations[stamp] = replace(each, covariance=None)  # It grows with the square of the team.
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
             if estimate.stalled:
