@@ -31,6 +31,7 @@ def read(
     landmarks: bool = False,
     config: Path | None = None,
     needs_links: bool = True,
+    checks_sensors: bool = True,
 ) -> Log:
     """Read a recording in any supported format.
 
@@ -43,6 +44,7 @@ def read(
         config: The file of settings with which the log will be used. It may declare the anchors of a folder or a bag,
             and the checks of the sensors take it into account.
         needs_links: Whether to refuse a folder that has neither measurements between robots nor fixes.
+        checks_sensors: Whether to correct or leave out what the faulty sensors of a folder have measured.
 
     Raises:
         LogError: The recording cannot be read. The message gives the file and, where possible, the line.
@@ -58,7 +60,8 @@ def read(
         raise LogError(first, None, "this is not an MRCLAM recording, so --landmarks does not apply")
     log = _read(first, found, replace(bag, config=config or bag.config), landmarks, needs_links)
     if found is Format.FOLDER:  # No other format has raw gyro samples, except bags, whose reader checks them.
-        log, _ = with_checked_sensors(log, log.settings(config))
+        configuration = log.settings(config)
+        log = with_checked_sensors(log, configuration)[0] if checks_sensors else log
     if found is not Format.JOURNAL and (problem := ROBOTS.problem(len(log.robots))):  # Live teams may be larger.
         raise LogError(first, None, f"{problem}; split the recording")
     return log if kinds is None else select(log, kinds)

@@ -71,7 +71,7 @@ def main(options: Options) -> None:
         raise DgorlError(f"{not_bags[0]}: this is not a ROS bag, so it needs no topic map; omit {option}")
     else:
         with gc_paused():
-            log = formats.read(paths, config=options.config)
+            log = formats.read(paths, config=options.config, checks_sensors=False)
         found = Contents(contents(log), log.notes, log.unread)
     if options.write is not None and found.draft is not None:
         with new_path(options.write, remedy=NEW_FILE) as file:
