@@ -1,16 +1,18 @@
 """Stops a robot at a short range that no located peer explains, because nothing else keeps it from that peer.
 
 A range has no direction, and a standing robot learns none. So the robot stands only for a while, and then creeps.
+A peer whose pose fits the range, and is only too rough for so short a distance, is among the robot's obstacles. The
+robot creeps past it without a stop.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from math import hypot
+from math import hypot, inf, pi
 from typing import Protocol
 
-from dgorl.estimate import Status
+from dgorl.estimate import ReasonCode, Status
 from dgorl.measurements import WORLD
 from dgorl.permit.settings import PermitSettings
 from dgorl.se2 import Array
@@ -36,6 +38,8 @@ class ClosePeerTuning:
     """A slower robot stands, in m/s."""
     hold_s: float = 2.0
     """A peer counts as close for this much longer, so that the noise of its ranges begins no new stop."""
+    rough_bearing_rad: float = pi / 4
+    """A rough pose has at most this σ of its bearing when the peer comes close, so that 2σ stay on one side."""
 
 
 _TUNING = ClosePeerTuning()
@@ -47,6 +51,14 @@ class RangedPeer(Protocol):
     @property
     def status(self) -> Status:
         """Whether the peer is located."""
+
+    @property
+    def reason_code(self) -> ReasonCode:
+        """Why it is not."""
+
+    @property
+    def bearing_sigma(self) -> float | None:
+        """The standard deviation of its bearing in radians."""
 
     @property
     def pose(self) -> Array | Sequence[float] | None:
@@ -64,8 +76,8 @@ class _Encounter:
     speed: float
     farthest_m: float
     seen_at: float
-    stands_until: float
-    had_last_stop: bool = False
+    stands_until: float = -inf
+    stops: int = 0
 
 
 class ClosePeers:
@@ -91,23 +103,28 @@ class ClosePeers:
         self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
         for name, peer in peers.items():
             if name not in self._ignored and peer.range_bounds is not None and not _is_explained(peer):
-                self._take_range(name, peer.range_bounds, now, speed)
+                self._take_range(name, peer, peer.range_bounds, now, speed)
 
-    def _take_range(self, name: str, bounds: tuple[float, float], now: float, speed: float) -> None:
+    def _take_range(self, name: str, peer: RangedPeer, bounds: tuple[float, float], now: float, speed: float) -> None:
         harmless_speed = self._settings.harmless_speed
         _, farthest_m = bounds
         starting_speed = _TUNING.acceleration * self._settings.configuration.period  # It may set off at any time.
-        first = _Encounter(max(speed, starting_speed, harmless_speed), farthest_m, now, now + _TUNING.first_stop_s)
+        first = _Encounter(max(speed, starting_speed, harmless_speed), farthest_m, now)
         encounter = self._encounters.get(name, first)
         if not self._is_within_reach(bounds, encounter.speed):
             return
         self._encounters[name] = encounter
         encounter.seen_at = now
+        if encounter.stops == 0:
+            if not _has_rough_pose(peer, is_arriving=encounter is first):
+                encounter.stops = 1
+                encounter.stands_until = now + _TUNING.first_stop_s
+            return
         is_creeping = now >= encounter.stands_until and speed > _TUNING.least_speed
         has_approached = farthest_m < encounter.farthest_m - _TUNING.approach_m
         is_about_to_touch = has_approached and self._is_within_reach(bounds, harmless_speed)
-        if is_creeping and is_about_to_touch and not encounter.had_last_stop:
-            encounter.had_last_stop = True
+        if is_creeping and is_about_to_touch and encounter.stops == 1:
+            encounter.stops = 2
             encounter.stands_until = now + _TUNING.last_stop_s
 
     def _is_within_reach(self, bounds: tuple[float, float], speed: float) -> bool:
@@ -122,7 +139,22 @@ class ClosePeers:
 
 
 def _is_explained(peer: RangedPeer) -> bool:
-    """Return whether a peer is located, and no farther away than its ranges allow. A wall only lengthens those."""
-    if peer.status not in (Status.POSITION, Status.TRACKED) or peer.pose is None or peer.range_bounds is None:
+    """Return whether a peer is located where its ranges allow."""
+    return peer.status in (Status.POSITION, Status.TRACKED) and _fits_ranges(peer)
+
+
+def _has_rough_pose(peer: RangedPeer, *, is_arriving: bool) -> bool:
+    """Return whether nothing but its σ keeps a peer from being located where its ranges allow.
+
+    The σ of the bearing grows while any peer passes closely, so it only counts on arrival.
+    """
+    if not _fits_ranges(peer) or peer.reason_code is not ReasonCode.POSITION_UNCERTAIN:
+        return False
+    return not is_arriving or (peer.bearing_sigma is not None and peer.bearing_sigma <= _TUNING.rough_bearing_rad)
+
+
+def _fits_ranges(peer: RangedPeer) -> bool:
+    """Return whether a peer has a pose that is no farther away than its ranges allow. A wall only lengthens those."""
+    if peer.pose is None or peer.range_bounds is None:
         return False
     return hypot(peer.pose[0], peer.pose[1]) <= peer.range_bounds[1]

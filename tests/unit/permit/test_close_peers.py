@@ -12,7 +12,7 @@ import pytest
 from dgorl import Configuration, Status
 from dgorl.configuration import Motion
 from dgorl.drive_permit import Permit, StopReason
-from dgorl.estimate import WorldStatus
+from dgorl.estimate import ReasonCode, WorldStatus
 from dgorl.permit.issuer import PermitIssuer
 from dgorl.permit.settings import PermitSettings
 
@@ -29,12 +29,13 @@ class Robot:
         self.now = 100.0
         self._issuer = PermitIssuer("r1", settings)
 
-    def update(self, distance: float, speed: float, believed: float | None = None) -> Permit:
+    def update(self, distance: float, speed: float, believed: float | None = None, **changes) -> Permit:
         self.now += PERIOD
         bounds = max(distance - NOISE_M, 0.0), distance + NOISE_M
         peer = SimpleNamespace(status=Status.ISOLATED, pose=None, range_bounds=bounds)
         if believed is not None:
             peer = SimpleNamespace(status=Status.TRACKED, pose=(believed, 0.0, 0.0), range_bounds=bounds)
+        vars(peer).update(changes)
         values = {"peers": {"r2": peer}, "twist": (speed, 0.0, 0.0), "world_verdict": USABLE}
         self._issuer.take(SimpleNamespace(stamp=self.now, team_frame_status=None, **values), self.now)
         return self._issuer.issue(self.now, np.zeros(3), 0.01 * np.eye(3))
@@ -57,6 +58,28 @@ def test_the_distance_follows_from_the_radii_and_the_speed(changes: dict, speed:
 
 def test_a_standing_robot_does_not_set_off_toward_a_peer_that_it_would_reach_before_the_next_stop() -> None:
     assert not Robot().update(0.9, 0.0).may_drive
+
+
+ROUGH = {"status": Status.UNOBSERVABLE, "reason_code": ReasonCode.POSITION_UNCERTAIN, "bearing_sigma": 0.6}
+
+
+def test_a_robot_creeps_past_a_peer_whose_pose_is_only_rough() -> None:
+    robot = Robot()
+    permits = [robot.update(d, 0.15, d, **ROUGH | {"bearing_sigma": 0.45 / d}) for d in (0.8, 0.7, 0.5, 0.3, 0.5)]
+    assert {(each.may_drive, each.speed_limit, each.close_peers) for each in permits} == {(True, 0.15, ("r2",))}
+
+
+@pytest.mark.parametrize(
+    ("believed", "changes"), [(4.0, {}), (0.8, {"bearing_sigma": 1.5}), (0.8, {"reason_code": ReasonCode.SUSPECTED})]
+)
+def test_a_rough_pose_must_fit_the_range_and_give_a_side(believed: float, changes: dict) -> None:
+    assert not Robot().update(0.8, 0.5, believed, **ROUGH | changes).may_drive
+
+
+def test_the_stop_begins_when_a_rough_pose_is_lost() -> None:
+    robot = Robot()
+    assert all(robot.update(0.8, 0.15, 0.8, **ROUGH).may_drive for _ in range(20))
+    assert not robot.update(0.8, 0.15).may_drive
 
 
 def test_an_anchor_stops_nobody() -> None:
