@@ -297,20 +297,21 @@ class Correction {
     link.variance = square(kept) * link.variance + added;
   }
 
-  // Returns the variance of the offset of a link with some length [m].
-  double offset_variance(const Hypothesis& h, double length) const {
-    return model_.link_offset + clutter_variance(*mixture_.model, h, length);
-  }
-
   void age_offset(Hypothesis& h, int offset) const {
     const double kept = std::exp(-aged_ / statistics_.link_offset_time_s);
     if (model_.site) {
       const auto [factor, added] = obstacles_.fade_with(model_.link_offset, kept);
       return h.gaussian.fade(offset, factor, added);
     }
-    const double before = offset_variance(h, mixture_.links[number_].length);
-    const double now = offset_variance(h, length_);
-    h.gaussian.fade(offset, kept * std::sqrt(now / before), now * (1.0 - square(kept)));
+    if (!h.choices.is_cluttered)
+      return h.gaussian.fade(offset, kept, model_.link_offset * (1.0 - square(kept)));
+    // The link's own part of the offset ages with time, and that of the clutter with travel.
+    const double before = clutter_variance(*mixture_.model, h, mixture_.links[number_].length);
+    const double now = clutter_variance(*mixture_.model, h, length_);
+    const double of_clutter = kept_clutter(statistics_, z_, gap_ - parked_) * std::sqrt(before * now);
+    const double shared = kept * model_.link_offset + of_clutter;
+    const double factor = shared / (model_.link_offset + before);
+    h.gaussian.fade(offset, factor, model_.link_offset + now - factor * shared);
   }
 
   // Moves the link's error to the time of the measurement.

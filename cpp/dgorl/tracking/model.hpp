@@ -24,7 +24,7 @@ constexpr int kNoParameter = -1, kNoRobot = -1;
   X(large_nlos_bias_share) X(large_nlos_bias_m) \
   X(large_nlos_bias_sigma_m) X(partial_jump_share) X(partial_jump_sigma_m) \
   X(clutter_bias) X(clutter_sigma) X(clutter_cost) X(clutter_time_s) \
-  X(uncluttered_length_m) X(clutter_steps_per_m_s) \
+  X(clutter_travel_m) X(uncluttered_length_m) X(clutter_steps_per_m_s) \
   X(nlos_report_time_s) X(raising_cost) X(lowering_cost) X(supplied_noise_cost) X(odd_robot_cost) \
   X(team_change_cost) X(failure_cost) X(recovery_cost) \
   X(failure_position_noise) X(failure_heading_noise) X(stall_cost) X(stall_end_cost) \

@@ -27,6 +27,10 @@ void limit_slow_error(Learned& slow, double variance) {
 // traveled.
 constexpr double kLongestFollowed = 5.0;
 
+double travel_of(const Observation& z, double moving) {
+  return moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
+}
+
 // Returns the world position of an antenna under the best hypothesis, and its root mean square error [m].
 std::pair<Vector2, double> locate_in_world(const Mixture& mixture, const SensorPlace& place, int delay) {
   const Hypothesis& h = mixture.best();
@@ -115,7 +119,7 @@ LinkObstacles follow_obstacles(const Mixture& mixture, const Observation& z, con
   out.may_pass_for_offset = out.present.is_mapped && out.present.count > 0.0 &&
                             find_size(mixture, statistics).mean_square > source.link_offset;
   if (!is_continued) return out;
-  const double travel = moving * (z.a.twist.head<2>().norm() + z.b.twist.head<2>().norm());
+  const double travel = travel_of(z, moving);
   out.covariance = std::exp(-travel / out.present.travel) * std::min(out.variance, out.earlier_variance);
   out.run = std::min(count_sharing(out.present, travel), statistics.longest_run);
   out.novelty *= std::min(travel / statistics.nlos_bias_travel_m, 1.0);
@@ -186,6 +190,11 @@ void recall_nlos_bias(Mixture& mixture, const SourceModel& source, double beyond
                     std::min(variance, variance_within(statistics, mixture.obstacle_size.likely)));
     h.gaussian[state] = beyond_typical;
   }
+}
+
+double kept_clutter(const FilterStatistics& statistics, const Observation& z, double moving) {
+  if (moving > kLongestFollowed) return std::exp(-moving / statistics.link_offset_time_s);
+  return std::exp(-travel_of(z, moving) / statistics.clutter_travel_m);
 }
 
 double mean_clutter_variance(const Mixture& mixture, std::size_t source) {

@@ -6,9 +6,10 @@
 // show, but together they add a share of the link's length. That share has a mean, which looks like a scale
 // of all ranges, and a part that wanders from link to link, which reveals the clutter.
 //
-// Ranges do not reveal the mean, so the published covariance includes its uncertainty. The sizes come from
-// simulated racks that are heavier than measured ones, but the hypothesis helps among both. The share of
-// links that look blocked is no measure of the risk, because a misled tracker sees few of them.
+// Ranges do not reveal the mean, so the published covariance includes its uncertainty. The sizes are those
+// of light clutter, which is found soon and also helps among heavy racks. Larger ones would lose to the
+// hypothesis of a clear site in most warehouses. The share of links that look blocked is no measure of the
+// risk, because a misled tracker sees few of them.
 #pragma once
 
 #include "dgorl/tracking/observation.hpp"
@@ -70,6 +71,10 @@ inline double clutter_bias(const TrackerModel& model, const Hypothesis& h) {
 inline double clutter_variance(const TrackerModel& model, const Hypothesis& h, double length) {
   return h.choices.is_cluttered ? square(model.statistics.clutter_sigma * length) : 0.0;
 }
+
+// Returns the share of that part which a range keeps, if its ends have been `moving` for so long [s] since
+// the last one.
+double kept_clutter(const FilterStatistics& statistics, const Observation& z, double moving);
 
 // Returns the mean of that variance over the links of a source, under the best hypothesis.
 double mean_clutter_variance(const Mixture& mixture, std::size_t source);

@@ -8,6 +8,7 @@ import pytest
 from dgorl import Bearing, Displacement, Odometry, Range, Rssi, _core, se2
 from dgorl.estimator.optimization.graph.marginalization import relative_covariance
 from dgorl.estimator.sensors.noise import Noise
+from dgorl.estimator.sensors.statistics import FilterStatistics
 from dgorl.estimator.tracking.model import Role
 from dgorl.estimator.tracking.priors import Prior
 from tests.support.tracker import NO_PARAMETERS, component_of, model_of, side_by_side, start_tracker
@@ -102,11 +103,26 @@ def test_clutter_shortens_a_distance_and_widens_it_in_proportion():
 @pytest.mark.parametrize(("uncluttered_length_m", "is_step"), [(0.0, True), (4.0, False)])
 def test_a_sudden_drop_in_clutter_is_a_step_of_the_nlos_bias_if_the_link_has_room_for_it(uncluttered_length_m, is_step):
     odometry = [Odometry(name, 0.0, 4.0, 0.5, 0.0) for name in "ab"]
-    ranges = [Range("a", "b", k / 10, 3.0 * np.exp(0.047) - 0.7 * (k > 20), 0.03) for k in range(1, 41)]
+    ranges = [
+        Range("a", "b", k / 10, 3.0 * np.exp(FilterStatistics().clutter_bias) - 0.7 * (k > 20), 0.03)
+        for k in range(1, 41)
+    ]
     component = component_of([*odometry, *ranges])
     model = model_of(is_cluttered=True, can_be_blocked=True, uncluttered_length_m=uncluttered_length_m)
     run = start_tracker(component, model=model).run(component, 4.0)
     assert (abs(distance_of(run, component) - 3.0) < 0.03) == is_step
+
+
+def test_the_nlos_bias_of_clutter_changes_with_travel():
+    def sigma_after(speed):
+        odometry = [Odometry(name, 0.0, 4.0, speed, 0.0) for name in "ab"]
+        component = component_of([*odometry, *(Range("a", "b", k / 10, 3.0, 0.01) for k in range(1, 41))])
+        model = model_of(is_cluttered=True, clutter_bias=0.0, clutter_sigma=0.1, clutter_travel_m=1.0)
+        run = start_tracker(component, np.diag([0.0, 0.0, 0.0, 0.0, 100.0, 0.0]), model).run(component, 4.0)
+        along = np.array([0.0, -1.0, 0.0, 0.0, 1.0, 0.0])
+        return np.sqrt(along @ run.graph_state(component)[1] @ along)
+
+    assert sigma_after(0.5) < 0.8 * sigma_after(0.05)  # Only a bias that changes can be averaged out.
 
 
 def test_the_branches_of_a_range_have_a_total_probability_of_one():

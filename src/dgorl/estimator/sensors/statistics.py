@@ -249,10 +249,12 @@ class FilterStatistics:
     partial_jump_share: float = 0.5  # chosen
     partial_jump_sigma_m: float = 1.0  # chosen
     """In this share of its jumps, a link enters or leaves one of several obstacles, and changes by so much."""
-    clutter_bias: float = 0.047  # chosen
-    clutter_sigma: float = 0.036  # chosen
-    """The mean and the standard deviation of the share that clutter adds to a range, as among simulated racks."""
-    clutter_cost: float = 7.0  # chosen
+    clutter_bias: float = 0.03  # fitted
+    clutter_sigma: float = 0.024  # fitted
+    """The mean and the σ of the share that clutter adds to a range, apart from the obstacles whose onsets show."""
+    clutter_travel_m: float = 22.0  # fitted
+    """That share decorrelates while both ends of its link together travel this far."""
+    clutter_cost: float = 5.0  # chosen
     """The cost of the start and the end of clutter."""
     clutter_time_s: float = 120.0  # chosen
     """The end of clutter is tried once in this time."""
