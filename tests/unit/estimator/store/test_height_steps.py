@@ -24,6 +24,25 @@ def test_a_step_that_no_drone_can_fly_is_removed(error):
     np.testing.assert_allclose(stored(CLIMB + error), CLIMB, atol=0.05)
 
 
+@pytest.mark.parametrize(("every", "step"), [(1, 0.5), (1, -0.7), (2, 1.0), (3, -1.6)])
+def test_a_smaller_step_is_removed_once_the_flight_goes_on_steadily(every, step):
+    stamps, climb = STAMPS[::every], CLIMB[::every]
+    errors = stored(climb + step * (stamps > 10), stamps) - climb
+    assert np.count_nonzero(np.abs(errors) > 0.01) == 1
+
+
+@pytest.mark.parametrize("rows", [1, 2, 5])
+def test_a_small_spike_leaves_no_lasting_error(rows):
+    z = CLIMB.copy()
+    z[100 : 100 + rows] += 0.6
+    np.testing.assert_allclose(stored(z)[110:], CLIMB[110:], atol=0.01)
+
+
+def test_a_source_that_holds_its_value_climbs_in_steps():
+    z = 0.6 * np.floor(STAMPS)
+    np.testing.assert_array_equal(stored(z), z)
+
+
 def test_many_spikes_leave_no_lasting_error():
     random = np.random.default_rng(0)
     noisy = CLIMB + random.normal(0.0, 0.05, len(STAMPS))
@@ -60,7 +79,7 @@ def test_a_free_fall_is_no_step(every):
 
 
 def test_steps_depend_neither_on_the_order_of_arrival_nor_on_forgetting():
-    z = CLIMB + 3.0 * (STAMPS > 10) - 2.0 * (STAMPS > 20.5)
+    z = CLIMB + 3.0 * (STAMPS > 10) - 2.0 * (STAMPS > 20.5) + 0.5 * (STAMPS > 25)
     heights = Heights("r1", removes_steps=True)
     for part in (np.flatnonzero(STAMPS <= 20), np.flatnonzero(STAMPS > 20)):
         for k in np.random.default_rng(0).permutation(part):
@@ -89,3 +108,10 @@ def test_a_drone_may_exceed_the_speed_limit_if_it_gets_there_gradually(is_late):
 
 def test_a_drone_still_has_jumps():
     assert len(segment_ends([0.5] * 40 + [30.0] + [0.5] * 39, flies=True)) == 2
+
+
+@pytest.mark.parametrize("sigma", [0.05, 0.1, 0.2])
+def test_noise_has_no_steps(sigma):
+    stamps = np.arange(1, 6000) / 10
+    z = 5.0 + np.random.default_rng(0).normal(0.0, sigma, len(stamps))
+    np.testing.assert_array_equal(stored(z, stamps), z)
