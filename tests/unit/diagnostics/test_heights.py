@@ -49,3 +49,18 @@ def test_unused_heights_are_reported() -> None:
     assert texts(log) == ["the heights are not used, because the log has no ranges or RSSI"]
     ground = replace(simulate(replace(PLANAR, steps=4)), altitudes=(Altitude("r1", 1.0, 12.0, 0.1),))
     assert texts(ground) == ["altitude.csv holds terrain heights, which only the baseline `trn` uses"]
+
+
+def test_heights_above_sea_level_and_heights_that_end_are_named() -> None:
+    def findings(change: Callable[[Height], Height | None], **settings) -> list[str]:
+        log = changed(flying, lambda m: change(m) if isinstance(m, Height) and m.robot == drone else m)
+        return [finding.what for finding in check_heights(log, Configuration(**settings))]
+
+    flying = simulate(FLYING)
+    drone = next(m.robot for m in flying.measurements if isinstance(m, Height))
+    (what,) = findings(lambda m: replace(m, z=m.z + 520.0))
+    assert drone in what
+    assert "more than their ranges allow" in what
+    assert findings(lambda m: replace(m, z=m.z + 520.0), devices={drone: {"height_offset": -520.0}}) == []
+    (what,) = findings(lambda m: m if m.stamp <= 20.0 else None)
+    assert what.startswith(f"the heights of {drone} end at t = 20 s")

@@ -11,7 +11,7 @@ raised and varies more than the best bias and the range noise can explain. The t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations, islice
 from math import sqrt
 
@@ -25,6 +25,7 @@ from dgorl.logs.odometry_heights import CLIMB_M
 from dgorl.logs.stamps import active_spans
 from dgorl.measurements import Height, Range, Rssi
 from dgorl.se2 import Array
+from dgorl.sensing.height_offsets import configured_offset
 from dgorl.sensing.radio import antennas_of
 from dgorl.tools.calibration.heights import find_jumping, is_estimating_offsets
 from dgorl.tools.calibration.statistics import FEWEST, jackknife
@@ -44,6 +45,10 @@ _RANGE_ERROR_M = 0.15
 """The smallest range error that is assumed, including the biases of individual links."""
 _LEAST_SCATTER = 1.5
 """A height error is reported only if the deviation from a plane varies this many times more than noise explains."""
+_LARGEST_OFFSET_M = 5.0
+"""The estimator rarely finds a larger height offset."""
+_ENDED_S = 10.0
+"""A robot's heights have ended if its ranges go on for this much longer."""
 
 Pair = tuple[str, str]
 
@@ -60,6 +65,8 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
     if inverted := _find_inverted(log):
         what = f"the heights of {', '.join(inverted)} fall while their ground truth rises"
         yield warning(AREA, what, "change the sign of z, which must point up and not down as in NED")
+    if heights:
+        yield from _check_against_links(heights, split_into_links(log.measurements, configuration), configuration)
     if log.altitudes and not heights:
         what = "altitude.csv holds terrain heights, which only the baseline `trn` uses"
         yield note(AREA, what, "put the heights of flying robots in heights.csv (t,robot,z,sigma)")
@@ -73,6 +80,30 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
         what = f"the ranges do not fit robots on one plane: some are about {error:.1f} m higher than others"
         advice = "record heights in heights.csv, or set `antennas` or `priors.height_offset`"
         yield warning(AREA, what, f"{advice}; on a level floor, suspect NLOS")
+
+
+def _check_against_links(
+    heights: Mapping[str, Heights], links: Sequence[Link], configuration: Configuration
+) -> Iterator[Finding]:
+    """Report heights that differ by far more than the ranges allow, and heights that end before the ranges do."""
+
+    def height_of(robot: str, stamps: Array) -> Array:
+        reported = heights[robot].at(stamps, np.inf)[0] if robot in heights else np.zeros(len(stamps))
+        return reported + configured_offset(configuration, robot)
+
+    rises = [(height_of(link.ends[0], link.stamp) - height_of(link.ends[1], link.stamp), link) for link in links]
+    excesses = [(float(np.median(np.abs(rise) - link.meters)), link.ends) for rise, link in rises]
+    excess, ends = max(excesses, default=(0.0, ()))
+    if excess > _LARGEST_OFFSET_M:
+        what = f"the heights of {' and '.join(ends)} differ by {excess:.0f} m more than their ranges allow"
+        remedy = "count all heights from the ground and not from sea level, or set `height_offset` under `devices`"
+        yield warning(AREA, what, remedy)
+    for robot, own in sorted(heights.items()):
+        last_s = float(own.since(np.inf)[-1, 0])
+        ranged_until_s = max((float(link.stamp.max()) for link in links if robot in link.ends), default=last_s)
+        if ranged_until_s > last_s + _ENDED_S:
+            what = f"the heights of {robot} end at t = {last_s:.12g} s, so its later heights are unknown"
+            yield warning(AREA, what, "record heights for the whole flight")
 
 
 def _height_error(log: Log, configuration: Configuration, heights: Mapping[str, Heights]) -> float:
