@@ -114,10 +114,6 @@ class Bag:
 
         return merge(*map(of, self._merged.recordings), key=lambda record: record[1])
 
-    def messages(self, topics: Collection[str]) -> Iterator[tuple[str, int, bytes]]:
-        """Yield (topic, recording time in ns, serialized message) for these topics, in the order of recording."""
-        return ((channel.topic, time, data) for channel, time, data in self.records(topics))
-
     def decode(self, channel: Channel, data: bytes) -> Any:
         """Deserialize a message. Raises LogError if it does not match the definition of its type."""
         types = self._types[channel]
