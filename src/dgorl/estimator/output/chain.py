@@ -151,24 +151,32 @@ def compose_steps(steps: list[UncertainPose]) -> tuple[Array, Array, Array]:
     rest = np.zeros(3)
     parts: list[tuple[Array, Array]] = []
     for step in reversed(steps):  # `rest` is the pose of the peer relative to the end of this step.
-        back = se2.adjoint(se2.inverse(rest))
-        tangent = back @ step.tangent @ back.T
+        tangent = step.tangent
+        if parts:
+            back = se2.adjoint(se2.inverse(rest))
+            tangent = back @ tangent @ back.T
         here = se2.compose(step.pose, rest)
         linear = first_order(here, tangent)
         # A bearing error moves the peer on an arc around the step's first robot, and a heading error moves it on an arc
-        # around the second.
-        second_order = (
-            with_second_order(here, linear) - linear + rotate_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
-        )
+        # around the second, unless that is the peer.
+        second_order = with_second_order(here, linear) - linear
+        if parts:
+            second_order += rotate_covariance(step.pose[2], _arc(rest, step.tangent[2, 2]))
         # Express both terms in the peer's frame, which is common to all steps.
         parts.append((tangent, rotate_covariance(-here[2], second_order)))
         rest = here
+    tangent, second_order = _bound_sum(parts) if len(parts) > 1 else parts[0]
+    return rest, first_order(rest, tangent) + rotate_covariance(rest[2], second_order), tangent
+
+
+def _bound_sum(parts: list[tuple[Array, Array]]) -> tuple[Array, Array]:
+    """Return the first-order and second-order covariances (3, 3) of a sum of errors with unknown correlations."""
     sigma = np.array([sqrt(float(np.trace((tangent + second_order)[:2, :2]))) for tangent, second_order in parts])
     weight = np.maximum(sigma, OUTPUT.min_chain_weight * sigma.max()) if sigma.any() else np.ones(len(parts))
     weight /= weight.sum()
     tangent = np.sum([part / w for (part, _), w in zip(parts, weight, strict=True)], axis=0)
     second_order = np.sum([part / w for (_, part), w in zip(parts, weight, strict=True)], axis=0)
-    return rest, first_order(rest, tangent) + rotate_covariance(rest[2], second_order), tangent
+    return tangent, second_order
 
 
 def _arc(rest: Array, variance: float) -> Array:

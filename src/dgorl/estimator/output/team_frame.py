@@ -307,7 +307,7 @@ def step_from(seen: PeerEstimate, cancelling: Array) -> UncertainPose:
     assert seen.pose is not None
     assert seen.tangent_covariance is not None
     tangent = seen.tangent_covariance - cancelling
-    if not np.linalg.eigvalsh(tangent)[0] > 0.0:  # A capped covariance does not contain all of that noise.
+    if cancelling.any() and not np.linalg.eigvalsh(tangent)[0] > 0.0:  # A capped covariance lacks some of that noise.
         tangent = seen.tangent_covariance
     return UncertainPose(seen.pose, tangent).inverted()
 
