@@ -16,16 +16,16 @@ from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder, FromTime, LogArgument, Names, TopicMap, UntilTime, one_of
 from dgorl.cli.reading import read, with_progress
-from dgorl.cli.session import localize_log
 from dgorl.cli.terminal import print_line, terminal
 from dgorl.configuration import Configuration, merge
 from dgorl.errors import DgorlError
 from dgorl.io.output_files import check_new, new_path
 from dgorl.io.text import counted, json_line, printable
 from dgorl.logs.convert.targets import REMEDY, TARGETS, prepare_for_format, target_of, write
-from dgorl.logs.time_span import crop, find_span
+from dgorl.logs.convert.views import Series
+from dgorl.logs.log import Log
+from dgorl.logs.time_span import TimeSpan, crop, find_span
 from dgorl.occupancy.files import MAP_FILE, read_map, write_map
-from dgorl.tools.evaluation.sightings import of_folder, of_records, within
 
 MCAP = TARGETS["mcap"]
 NAV2 = "nav2"
@@ -80,15 +80,7 @@ def main(options: Options) -> None:
     if target is not MCAP:
         write(log, options.out, target)
     else:
-        if options.estimates is not None:
-            seen = [each if span is None else within(each, span) for each in of_folder(options.estimates)]
-        elif "estimates" in options.drop:
-            seen = []
-        else:
-            whole = log if span is None else prepare_for_format(original, target, options.drop)
-            seen = of_records(
-                localize_log(whole, merge(Configuration(), log.configuration, str(log.path)), errors, span)
-            )
+        seen = [] if "estimates" in options.drop else _find_estimates(options, original, log, span)
         write(
             log,
             options.out,
@@ -101,6 +93,18 @@ def main(options: Options) -> None:
         print(json_line({"log": str(options.out), "robots": list(log.robots), "measurements": count}))
     else:
         print(printable(f"{options.out}: {counted(len(log.robots), 'robot')}, {count} measurements"))
+
+
+def _find_estimates(options: Options, original: Log, log: Log, span: TimeSpan | None) -> list[Series]:
+    """Read or compute the estimates for an MCAP file. ``log`` is the part of the ``original`` that it gets."""
+    from dgorl.cli.session import localize_log  # Only estimates need the estimator, which is slow to import.
+    from dgorl.tools.evaluation.sightings import of_folder, of_records, within
+
+    if options.estimates is not None:
+        return [each if span is None else within(each, span) for each in of_folder(options.estimates)]
+    whole = log if span is None else prepare_for_format(original, MCAP, options.drop)
+    configuration = merge(Configuration(), log.configuration, str(log.path))
+    return of_records(localize_log(whole, configuration, terminal(stderr=True), span))
 
 
 def _convert_map(options: Options) -> None:

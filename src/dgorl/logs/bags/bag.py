@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import cached_property
 from heapq import merge
 from importlib.util import find_spec
 from pathlib import Path
@@ -30,6 +31,7 @@ FIRST_SAMPLES, SPREAD_SAMPLES, SPREAD_TF_SAMPLES = 50, 400, 4000
 
 TF gets a larger sample, because many nodes share that topic.
 """
+_ROS_ENCODINGS = ("cdr", "ros1")
 
 
 @dataclass(frozen=True)
@@ -76,11 +78,13 @@ class Bag:
         self.path, self.unread = path, unread
         self._merged: Merged = merge_files(files, unread)
         self.notes, self.questions = self._merged.notes, self._merged.questions
-        self._types: dict[Channel, Typestore] = {}
+        self._files = files
+        self._msgs = msgs
         self._samples: dict[str, list[Sample]] = {}
-        self.definitions: Definitions = self._load_types(files, msgs)
+        if msgs is not None:
+            _ = self._types  # The user learns of a faulty folder at once.
         channels: dict[str, list[Channel]] = defaultdict(list)
-        for channel in self._types:
+        for channel in (each for file in files for each in file.channels.values()):
             channels[channel.topic].append(channel)
         self._channels: dict[str, list[Channel]] = {}
         topics = {}
@@ -147,24 +151,31 @@ class Bag:
     def _sample_fraction(topic: Topic) -> float:
         return (SPREAD_TF_SAMPLES if topic.type in TF else SPREAD_SAMPLES) / max(topic.count, 1)
 
-    def _load_types(self, files: Sequence[StorageFile], msgs: Path | None) -> Definitions:
-        """Load the message types of each file separately, because robots may run different ROS releases.
+    @cached_property
+    def _types(self) -> dict[Channel, Typestore]:
+        """The message types of each channel. Each file has its own, because robots may run different ROS releases.
 
-        Returns one definition per type. If the files differ, this is the shortest, whose fields all of them have.
+        They are loaded on first use, because that takes longer than listing the topics.
         """
         stores: dict[frozenset[tuple[str, str]], Typestore] = {}
-        definitions: dict[str, Any] = {}
-        for file in files:
+        found: dict[Channel, Typestore] = {}
+        for file in self._files:
             channels = file.channels.values()
-            stored = frozenset((c.type, c.definition) for c in channels if c.encoding in ("cdr", "ros1"))
+            stored = frozenset((c.type, c.definition) for c in channels if c.encoding in _ROS_ENCODINGS)
             if stored not in stores:
-                stores[stored] = types_of(sorted(stored), msgs)
-            types = stores[stored]
-            self._types |= dict.fromkeys(channels, types)
-            used = {kind: types.fielddefs[kind] for kind, _ in stored if kind in types.fielddefs}
-            for kind, definition in used.items():  # Releases add fields, so the shortest definition fits all files.
-                definitions[kind] = min(definitions.get(kind, definition), definition, key=lambda d: len(d[1]))
-        return {kind: d for types in stores.values() for kind, d in types.fielddefs.items()} | definitions
+                with reporting_damage(self.path):
+                    stores[stored] = types_of(sorted(stored), self._msgs)
+            found |= dict.fromkeys(channels, stores[stored])
+        return found
+
+    @cached_property
+    def definitions(self) -> Definitions:
+        """One definition per type. If the files differ, this is the shortest, because ROS releases only add fields."""
+        used: dict[str, Any] = {}
+        for channel, types in self._types.items():
+            if channel.encoding in _ROS_ENCODINGS and (definition := types.fielddefs.get(channel.type)):
+                used[channel.type] = min(used.get(channel.type, definition), definition, key=lambda d: len(d[1]))
+        return {kind: d for types in dict.fromkeys(self._types.values()) for kind, d in types.fielddefs.items()} | used
 
 
 @contextmanager
