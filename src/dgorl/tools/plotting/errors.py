@@ -72,11 +72,12 @@ def _count_columns(page: ErrorPage) -> int:
 def _add_panels(figure: Figure, *, is_first: bool) -> tuple[Axes, Axes]:
     """Add the two panels of one peer. All have one scale, so only the first in a row labels its vertical axis."""
     upper, lower = (figure.add_axes((0.0, 0.0, 1.0, 1.0)) for _ in range(2))
-    upper.tick_params(labelbottom=False)
+    upper.tick_params(bottom=False, labelbottom=False)
     lower.set_xlabel("time since start [s]")
     for axes, label in ((upper, "position error [m]"), (lower, "heading error [°]")):
         axes.set_ylabel(label if is_first else "")
-        axes.tick_params(labelleft=is_first)
+        axes.tick_params(left=is_first, labelleft=is_first)
+        axes.locator_params(nbins=4)  # Ticks take longer to draw than the data.
         # Fixed places spare Matplotlib from measuring all tick labels.
         axes.xaxis.set_label_coords(0.5, -LABEL_BELOW_IN / (PANEL_HEIGHT_IN - 0.15))
         if not is_first:
