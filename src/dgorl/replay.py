@@ -12,7 +12,7 @@ from typing import Any, Literal, NoReturn, Protocol
 
 import numpy as np
 
-from dgorl.configuration import Configuration, roles_of
+from dgorl.configuration import Configuration, merge, roles_of
 from dgorl.errors import DgorlError, expect, expect_distinct_names, expect_members
 from dgorl.estimate import Estimate
 from dgorl.estimator.events import Event, NewEvents
@@ -403,6 +403,14 @@ def localize(
     ticks = replay(log, configuration, initial=initial, egos=egos)
     ticks.robots = log.robots
     return ticks
+
+
+def for_checks(configuration: Configuration, period: float) -> Configuration:
+    """Return the settings for a replay that only checks a log, with an update every ``period`` seconds.
+
+    It plans no maneuvers, which would cost a further update at each checkpoint.
+    """
+    return merge(configuration, {"period": period, "maneuvers": {"enabled": False}}, "the check of the log")
 
 
 def known_starts(log: Log, tags: Collection[str] = ()) -> list[RelativePose]:

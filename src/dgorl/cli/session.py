@@ -379,7 +379,7 @@ def _record_smoothed(smoother: Smoother, ticks: list[Tick], log: Log, folder: Pa
     """Smooth a replayed log, write the files that only this gives, and return its records and its summary entry."""
     began = time.process_time()
     smoothed = smoother.smooth(ticks)
-    live = collect(smoothed.live, log.truth, log.true_heights)
+    live = collect(smoothed.live, log.truth, log.true_heights, with_details=False)
     write_trajectories(smoothed, log.truth, folder)
     records = replace(
         collect(smoothed, log.truth, log.true_heights),

@@ -7,7 +7,10 @@ from dataclasses import replace
 import pytest
 
 from dgorl import Range, Scenario, simulate
+from dgorl.replay import for_checks, replay
 from dgorl.tools.calibration.check import ReplayCheck, Scores, Verdict, check_by_replay, describe_check
+from dgorl.tools.evaluation.metrics import figures
+from dgorl.tools.evaluation.records import collect
 
 
 @pytest.mark.parametrize(
@@ -41,3 +44,12 @@ def test_initial_poses_are_used_if_nothing_is_located_without_them() -> None:
     check = check_by_replay(simulate(Scenario(robots=2, steps=10)), {})
     assert (check.verdict, check.initial) == (Verdict.SAME, "known")
     assert check.before.tracked_fraction > 0
+
+
+def test_a_replay_for_checks_scores_the_same_without_details() -> None:
+    log = simulate(Scenario(robots=3, area=12.0, steps=30, sensors=("range",)))
+    settings = log.settings()
+    whole = collect(replay(log, settings), log.truth)
+    light = collect(replay(log, for_checks(settings, settings.period)), log.truth, with_details=False)
+    assert figures(whole.between_robots())["position_rmse_m"] is not None
+    assert figures(light.between_robots()) == figures(whole.between_robots())

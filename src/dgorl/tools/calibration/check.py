@@ -8,10 +8,10 @@ from itertools import islice
 from math import ceil, floor
 from typing import Any
 
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
-from dgorl.replay import replay
+from dgorl.replay import for_checks, replay
 from dgorl.runtime.backports import StrEnum
 from dgorl.tools.evaluation.metrics import figures
 from dgorl.tools.evaluation.records import collect
@@ -103,9 +103,9 @@ def describe_check(check: ReplayCheck) -> tuple[str, str]:
 
 def _score(log: Log, configuration: Configuration, initial: str) -> Scores:
     if log.live is None:  # A journal has its own update times.
-        configuration = merge(configuration, {"period": _choose_period(log, configuration.period)}, "calibration")
+        configuration = for_checks(configuration, _choose_period(log, configuration.period))
     ticks = islice(replay(log, configuration, initial=initial), ceil(LONGEST_REPLAY_S / configuration.period))
-    found: Mapping[str, Any] = figures(collect(ticks, log.truth).between_robots())
+    found: Mapping[str, Any] = figures(collect(ticks, log.truth, with_details=False).between_robots())
     return Scores(found["tracked_fraction"] or 0.0, found["position_rmse_m"], found["coverage_95"])
 
 

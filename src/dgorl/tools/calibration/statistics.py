@@ -80,7 +80,7 @@ def robust(design: Array, target: Array) -> Array:
             np.asarray(np.linalg.lstsq(normal @ design, normal @ target, rcond=None)[0]),
         )
         error = np.abs(target - design @ coefficients)
-        scale = max(1.4826 * float(np.median(error)), 1e-9)
+        scale = max(1.4826 * _median(error), 1e-9)
         if step < 15:
             weight = 1.0 / np.maximum(error, 0.1 * scale)
         else:
@@ -88,6 +88,13 @@ def robust(design: Array, target: Array) -> Array:
             if (np.abs(coefficients - before) <= 1e-9 + 1e-6 * np.abs(before)).all():
                 break
     return coefficients
+
+
+def _median(values: Array) -> float:
+    """Return the median of finite values (N,). NumPy's also looks for NaN, and takes several times as long."""
+    middle = len(values) // 2
+    ordered = np.partition(values, middle)
+    return float(ordered[middle] if len(values) % 2 else (ordered[:middle].max() + ordered[middle]) / 2)
 
 
 def observable_coefficients(

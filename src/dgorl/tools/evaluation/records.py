@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from math import nan
 from struct import Struct
 
@@ -32,6 +33,7 @@ from dgorl.estimate import (
 from dgorl.estimator.events import Event
 from dgorl.estimator.optimization.problem import Exchange
 from dgorl.estimator.pipeline.trace import Trace
+from dgorl.geometry.polar import Polar
 from dgorl.measurements import WORLD
 from dgorl.replay import Tick
 from dgorl.se2 import Array, between, wrap
@@ -187,6 +189,30 @@ class Records:
         return [record for (_, peer), record in self.pairs.items() if peer != WORLD]
 
 
+class _Checkpoints:
+    """Collects the formation, the residuals and the calibration of each checkpoint, by its time in seconds."""
+
+    def __init__(self) -> None:
+        self.formations: dict[float, TeamFormation] = {}
+        self.calibrations: dict[float, TeamCalibration] = {}
+        self.links: dict[float, tuple[Edge, ...]] = {}
+        self.link_states: dict[float, dict[tuple[str, str], LinkState]] = {}
+        self.readings: list[Edge] = []
+        self.left_out: list[tuple[float, str, str, LinkState]] = []
+
+    def add(self, estimates: Collection[Estimate]) -> None:
+        formation = next((e.formation for e in estimates if e.formation is not None), None)
+        if formation is not None and formation.stamp not in self.formations:
+            graphs = graphs_of(estimates)
+            self.links[formation.stamp] = tuple(edge for graph in graphs for edge in graph.edges)
+            self.link_states[formation.stamp] = {pair: state for graph in graphs for pair, state in graph.links.items()}
+            self.readings += (edge for graph in graphs for edge in graph.readings)
+            self.left_out += (row for graph in graphs for row in graph.left_out)
+        self.formations |= {e.formation.stamp: e.formation for e in estimates if e.formation is not None}
+        for stamp, each in {e.calibration.stamp: e.calibration for e in estimates if e.calibration}.items():
+            self.calibrations[stamp] = replace(each, covariance=None)  # It grows with the square of the team.
+
+
 class _OwnPoses:
     """Collects what each ego robot knows of its own pose in the team frame or in the world."""
 
@@ -211,23 +237,25 @@ class _OwnPoses:
 
 
 def collect(
-    ticks: Iterable[Tick], truth: Mapping[str, Array], true_heights: Mapping[str, Array] | None = None
+    ticks: Iterable[Tick],
+    truth: Mapping[str, Array],
+    true_heights: Mapping[str, Array] | None = None,
+    *,
+    with_details: bool = True,
 ) -> Records:
     """Run a replay to its end and return its estimates. A peer is isolated in the rows before its first data.
 
     ``truth`` maps robots to rows of t, x, y and heading in a common frame, shape (N, 4). It may lack robots.
     ``true_heights`` maps robots to rows of t and z, shape (N, 2).
+
+    Scoring the pairs needs no details, which are costly: their texts, distances and bearings, the robots' own poses,
+    the graphs and the calibrations.
     """
-    rows = defaultdict[tuple[str, str], _PeerRows](_PeerRows)
+    rows = defaultdict[tuple[str, str], _PeerRows](partial(_PeerRows, with_details=with_details))
     stamps: list[float] = []
     tick_s: dict[str, list[float]] = {}
     last: Mapping[str, Estimate] = {}
-    formations: dict[float, TeamFormation] = {}
-    calibrations: dict[float, TeamCalibration] = {}
-    links: dict[float, tuple[Edge, ...]] = {}
-    link_states: dict[float, dict[tuple[str, str], LinkState]] = {}
-    readings: list[Edge] = []
-    left_out: list[tuple[float, str, str, LinkState]] = []
+    checkpoints = _Checkpoints()
     exchanges: list[Exchange] = []
     own = _OwnPoses()
     stalled: dict[str, set[int]] = {}
@@ -239,25 +267,20 @@ def collect(
         stamps.append(tick.stamp)
         exchanges += tick.exchanges
         last = tick.estimates
-        formation = next((e.formation for e in last.values() if e.formation is not None), None)
-        if formation is not None and formation.stamp not in formations:
-            graphs = graphs_of(last.values())
-            links[formation.stamp] = tuple(edge for graph in graphs for edge in graph.edges)
-            link_states[formation.stamp] = {pair: state for graph in graphs for pair, state in graph.links.items()}
-            readings += (edge for graph in graphs for edge in graph.readings)
-            left_out += (row for graph in graphs for row in graph.left_out)
-        formations |= {e.formation.stamp: e.formation for e in last.values() if e.formation is not None}
-        for stamp, each in {e.calibration.stamp: e.calibration for e in last.values() if e.calibration}.items():
-            calibrations[stamp] = replace(each, covariance=None)  # It grows with the square of the team.
+        update = len(stamps) - 1
+        if with_details:
+            checkpoints.add(last.values())
         for ego, estimate in tick.estimates.items():
             tick_s.setdefault(ego, []).append(tick.cpu_s[ego])
             if estimate.stalled:
-                stalled.setdefault(ego, set()).add(len(stamps) - 1)
-            own.add(ego, tick.stamp, estimate)
+                stalled.setdefault(ego, set()).add(update)
+            if with_details:
+                own.add(ego, tick.stamp, estimate)
             for peer, peer_estimate in estimate.peers.items():
-                rows[ego, peer].add(peer_estimate, len(stamps) - 1)
+                rows[ego, peer].add(peer_estimate, update)
     t = np.array(stamps)
     pairs = {(a, b): rows.pop((a, b)).conclude(a, b, t, truth, stalled.get(a, ())) for a, b in sorted(rows)}
+    formed = sorted(checkpoints.formations)
     return Records(
         tuple(sorted(tick_s)),
         t,
@@ -265,13 +288,13 @@ def collect(
         {names: _with_true_height(record, true_heights or {}) for names, record in pairs.items()},
         truth,
         last,
-        tuple(formations[stamp] for stamp in sorted(formations)),
-        tuple(calibrations[stamp] for stamp in sorted(calibrations)),
-        tuple(links.get(stamp, ()) for stamp in sorted(formations)),
-        tuple(readings),
+        tuple(checkpoints.formations[stamp] for stamp in formed),
+        tuple(checkpoints.calibrations[stamp] for stamp in sorted(checkpoints.calibrations)),
+        tuple(checkpoints.links.get(stamp, ()) for stamp in formed),
+        tuple(checkpoints.readings),
         tuple(exchanges),
-        tuple(link_states.get(stamp, {}) for stamp in sorted(formations)),
-        tuple(left_out),
+        tuple(checkpoints.link_states.get(stamp, {}) for stamp in formed),
+        tuple(checkpoints.left_out),
         team_poses=own.team_poses,
         outages=outages,
         verdicts=dict(own.verdicts),
@@ -347,7 +370,8 @@ def _with_true_height(record: PairRecord, true_heights: Mapping[str, Array]) -> 
 class _PeerRows:
     """Collects the estimates of one pair as packed numbers, which take a fifth of their memory."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, with_details: bool = True) -> None:
+        self._with_details = with_details
         self._numbers = bytearray()
         self._labels: list[tuple[Status, str, str, ReasonCode, int]] = []
         self._hypotheses: dict[int, tuple[PeerHypothesis, ...]] = {}
@@ -360,9 +384,11 @@ class _PeerRows:
         numbers = self._numbers
         for values, unknown in zip((e.pose, e.velocity, e.covariance, e.tangent_covariance), _UNKNOWN, strict=True):
             numbers += unknown if values is None else np.asarray(values, float).tobytes()
-        scalars = e.probability, e.age, e.measurement_age, e.stalled, e.z, e.z_sigma, *polar_of(e)
+        polar = polar_of(e) if self._with_details else Polar()
+        scalars = e.probability, e.age, e.measurement_age, e.stalled, e.z, e.z_sigma, *polar
         numbers += _SCALARS.pack(*[nan if value is None else value for value in scalars])
-        labels = e.status, e.reason, e.resolve_by, e.reason_code, e.jumps
+        reason, resolve_by = (e.reason, e.resolve_by) if self._with_details else ("", "")
+        labels = e.status, reason, resolve_by, e.reason_code, e.jumps
         self._labels.append(self._labels[-1] if update and labels == self._labels[-1] else labels)
         self._has_heights |= e.z is not None
         if e.hypotheses:
