@@ -11,10 +11,11 @@ import numpy as np
 import pytest
 
 import dgorl
-from dgorl import Localizer, Odometry, Scenario, se2, simulate
+from dgorl import Localizer, Odometry, Range, Scenario, se2, simulate
 from dgorl.cli.main import main
 from dgorl.cli.watch_table import remarks
 from dgorl.estimator.output.prediction import twist_of
+from dgorl.findings import Level
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.report import estimates_of
@@ -155,6 +156,22 @@ def test_the_doctor_names_a_stall_and_none_in_a_sound_team():
     assert [float(words[6]), float(words[8])] == pytest.approx([42.0, 52.0], abs=2.0)
     sound = simulate(replace(TEAM, steps=120, stall=None))
     assert not list(check_incidents(sound, sound.settings()))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("seconds", "excess_m", "level"), [(4, 1.5, Level.NOTE), (4, 0.0, Level.WARNING), (10, 1.5, Level.WARNING)]
+)
+def test_a_short_stall_among_obstacles_is_only_a_note(seconds, excess_m, level):
+    log = simulate(replace(TEAM, steps=200, stall=f"r2@42:{seconds}"))
+    rows = [
+        replace(m, range=m.range + excess_m)
+        if isinstance(m, Range) and "r4" in (m.robot, m.peer) and m.peer != "r2" and m.stamp % 10 > 6 and m.stamp > 55
+        else m
+        for m in log.measurements
+    ]
+    findings = check_incidents(replace(log, measurements=tuple(rows)), log.settings(), with_obstacles=True)
+    assert [each.level for each in findings if each.what.startswith("r2 was stalled")] == [level]
 
 
 @pytest.mark.long

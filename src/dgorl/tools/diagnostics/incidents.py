@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from dgorl.configuration import Configuration, merge
+from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError
 from dgorl.estimator.events import Event
 from dgorl.estimator.sensors.odometry_faults import OdometryFaults
@@ -14,7 +14,7 @@ from dgorl.estimator.tracking.fix_tests import Source
 from dgorl.findings import Code, Finding, Level, note, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Fix, Range
-from dgorl.replay import Tick, replay
+from dgorl.replay import Tick, for_checks, replay
 from dgorl.sensing.faults import SensorFault
 from dgorl.tools.diagnostics.fix_mounts import check_mounts
 from dgorl.tools.diagnostics.repairs.advice import AREA as FIT
@@ -29,6 +29,12 @@ _BEHIND_WALLS = (
     "it has returned, and obstacles block other ranges, so walls probably cut its links; "
     "set `site_map`, or check its power and cable if this recurs in the open"
 )
+_AMONG_RACKS = (
+    "obstacles lengthen the ranges here, which can look like a short stall; "
+    "set `site_map`, or look for thresholds and slippery floors if this recurs at one place"
+)
+_LONGEST_FALSE_STALL_S = 5.0
+"""Ranges that pass a rack can mimic a stall for this long."""
 
 
 def check_incidents(
@@ -48,7 +54,7 @@ def check_incidents(
     if not any(isinstance(m, Range | Fix) for m in log.measurements):
         return
     # The checkpoints hold the tracker's verdict, so the updates between them can be few.
-    coarse = merge(configuration, {"period": CHECKPOINT_INTERVAL / 2}, "the check for stalls")
+    coarse = for_checks(configuration, CHECKPOINT_INTERVAL / 2)
     # A robot sees only the ranges of its own component. With neighborhoods, each further one would cost a replay.
     has_all_views = log.live is not None or (with_obstacles and configuration.neighbourhood == "all")
     egos = None if has_all_views else robots[:1]
@@ -62,6 +68,7 @@ def check_incidents(
     sources: dict[tuple[str, bool], Source] = {}
     events: list[Event] = []
     blocked: dict[float, BlockedRanges] = {}
+    is_cluttered = False
     for tick in ticks:
         events += tick.events
         outages.update(outages_in(tick))
@@ -72,6 +79,7 @@ def check_incidents(
         accepted = (each for track in checkpoint.tracks for each in track.fix_tests.accepted)
         sources |= {(each.key.robot, each.has_heading): each for each in accepted}
         end = tick.stamp
+        is_cluttered |= any(each.clutter > 0.0 for each in checkpoint.noise.values())
         if with_stalls:
             odometry_faults = checkpoint.odometry_faults_after(odometry_faults)
     if (ranges := sum(blocked.values(), BlockedRanges())).is_notable:
@@ -85,7 +93,10 @@ def check_incidents(
     yield from check_mounts(sources.values())
     spans = {robot: [(a.start, min(a.end, end)) for a in own if a.is_stall] for robot, own in odometry_faults.items()}
     stalls = list_stalls(spans, find_overturned(events), links)
-    yield from describe_stalls(stalls)
+    has_unmapped_racks = has_unmapped_walls or (is_cluttered and configuration.site_map is None)
+    for own, finding in zip(stalls.values(), describe_stalls(stalls), strict=True):
+        is_explained = has_unmapped_racks and all(stop - start <= _LONGEST_FALSE_STALL_S for start, stop in own)
+        yield replace(finding, level=Level.NOTE, advice=_AMONG_RACKS) if is_explained else finding
 
 
 def _count_recent_ranges(tick: Tick) -> BlockedRanges:
