@@ -82,6 +82,15 @@ def test_two_maps_that_differ_are_noticed(offset: tuple[float, float, float]) ->
     assert not list(check_maps(replace(log, measurements=by_hand), log.settings()))
 
 
+@pytest.mark.parametrize("offset", [(3, -2, 0), (40, 10, 2.5)])
+def test_a_localizer_that_jumps_has_no_other_map(offset: tuple[float, float, float]) -> None:
+    log = simulate(replace(SCENARIO, fixes=("map",), nlos=0.1))
+    rows = log.truth["r2"].copy()
+    rows[len(rows) // 3 :, 1:] = se2.compose(offset, rows[len(rows) // 3 :, 1:])
+    other = [Fix("r2", *row) for row in rows.tolist()]
+    assert not list(check_maps(replace(log, measurements=in_order([*log.measurements, *other])), log.settings()))
+
+
 @pytest.mark.long
 def test_the_live_page_places_tags_through_a_robot(browser: Browser) -> None:
     views = {

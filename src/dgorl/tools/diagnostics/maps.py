@@ -9,6 +9,7 @@ from itertools import product
 from math import tau
 
 import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
 from dgorl.configuration import Configuration
@@ -32,6 +33,8 @@ class _Tuning:
     """Antenna positions and range biases can explain a smaller median error."""
     least_gain: float = 3.0
     """Moving one map must fit this many times better than a bias of the ranges."""
+    stretch_ranges: int = 10
+    """If this many ranges in a row fit only without that move, the frames agree, and a localizer has jumped."""
     kernel_width_m: float = 0.3
     iterations: int = 25
 
@@ -75,9 +78,17 @@ def _compare(own: Sequence[Fix], other: Sequence[Fix], rows: Array) -> tuple[flo
     variance = sum(np.median([fix.full_covariance[0] for fix in each]) for each in (own, other))
     if before < max(_TUNING.least_misfit_m, 3 * np.sqrt(variance)):
         return None
-    after = min(_align(first[known], second[known], distances[known]))
+    aligned = min(_align(first[known], second[known], distances[known]), key=np.median)
+    after = float(np.median(aligned))
     with_bias = np.median(np.abs(errors - np.median(errors)))
-    return (before, after) if _TUNING.least_gain * after < with_bias else None
+    is_explained = _TUNING.least_gain * after < with_bias
+    return (before, after) if is_explained and not _has_jumped(np.abs(errors), aligned) else None
+
+
+def _has_jumped(given: Array, aligned: Array) -> bool:
+    """Return whether the alignment spoils a stretch that fits. The sizes (N,) of the errors are in time order."""
+    before, after = (np.median(sliding_window_view(each, _TUNING.stretch_ranges), axis=1) for each in (given, aligned))
+    return bool((after > _TUNING.least_gain * np.maximum(before, _TUNING.kernel_width_m)).any())
 
 
 def _interpolate(fixes: Sequence[Fix], stamps: Array) -> Points:
@@ -87,8 +98,8 @@ def _interpolate(fixes: Sequence[Fix], stamps: Array) -> Points:
     return np.where(gaps <= _TUNING.longest_gap_s, np.interp(stamps, t, x + 1j * y), np.nan)
 
 
-def _align(first: Points, second: Points, distances: Array) -> Iterator[float]:
-    """Move ``second`` rigidly to fit the distances, and yield the median error from each of several initial guesses."""
+def _align(first: Points, second: Points, distances: Array) -> Iterator[Array]:
+    """Move ``second`` rigidly to fit the distances, and yield the sizes (N,) of the errors for each initial guess."""
     angles = np.linspace(0.0, tau, 6, endpoint=False)
     for turn, direction in product(angles, angles):
         arms = (second - second.mean()) * np.exp(1j * turn)
@@ -102,4 +113,4 @@ def _align(first: Points, second: Points, distances: Array) -> Iterator[float]:
             dx, dy, dtheta = np.linalg.lstsq(weights[:, None] * jacobian, -weights * errors, rcond=None)[0]
             center += complex(dx, dy)
             arms *= np.exp(1j * dtheta)
-        yield float(np.median(np.abs(errors)))  # type: ignore[possibly-undefined]
+        yield np.abs(errors)  # type: ignore[possibly-undefined]
