@@ -29,6 +29,7 @@ def test_a_robot_stops_and_creeps_at_a_peer_whose_agent_is_silent(tmp_path: Path
         line = stand(bench, 2.0)
         assert line["permit"]["stop_reason"] == "no_pose"
         assert {name: peer["status"] for name, peer in line["peers"].items()} == {"r2": "isolated", "r3": "isolated"}
+        assert {peer["reason_code"] for peer in line["peers"].values()} == {"no_data"}
         bench.feed("r1", type="initial_pose", x=1.0, y=2.0, theta=0.0)
         permit = stand(bench, 3.0)["permit"]
         assert (permit["stop_reason"], permit["speed_limit"]) == ("none", None)

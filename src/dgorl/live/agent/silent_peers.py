@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from dgorl.estimate import ReasonCode, Status
+from dgorl.estimate import NO_DATA, ReasonCode, Status
 from dgorl.live.telemetry.report import Peer
 from dgorl.protocol.bundles.keys import Roster
 
@@ -14,9 +14,9 @@ _SILENT = Peer(
     status=Status.ISOLATED,
     probability=0.0,
     age=None,
-    reason="nothing has been received from this peer",
+    reason=NO_DATA,
     resolve_by="start its agent, or come into its range",
-    reason_code=ReasonCode.NOT_LINKED,
+    reason_code=ReasonCode.NO_DATA,
 )
 
 
