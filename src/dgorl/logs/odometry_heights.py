@@ -43,6 +43,8 @@ _STEEPEST_RAMP = 0.3
 """A robot that first sinks this far, and more steeply than on this slope, has taken off with a z that points down."""
 _RESTART_SHARE = 0.25
 """Odometry has restarted if it lands within this share of a jump from its origin."""
+_SPIKE_S = 1.0
+"""A return to the origin within this time only ends a spike."""
 _POINTS_DOWN = "sinks below its start as soon as it moves, so its z probably points down, as in NED"
 _TURN_UP = (
     "name the columns of a table `north`, `east` and `down`, or set `axes: frd` in a topic map. "
@@ -142,7 +144,7 @@ class HeightSampler:
         self._robot = robot
         self._is_used = is_used
         self._screen = PoseScreen()
-        self._last: Position | None = None
+        self._recent = deque[Position]()
         self._shift = 0.0
         self._slot = -inf
 
@@ -159,9 +161,11 @@ class HeightSampler:
         verdict = self._screen.judge(position.stamp, position.xyz, position.variance)
         if verdict is PoseVerdict.INVALID or not isfinite(position.resets):
             return []
-        if self._last is not None and _was_reset(self._last, position):
-            self._shift += position.z - self._last.z
-        self._last = position
+        if self._recent and _was_reset(self._recent, position):
+            self._shift += position.z - self._recent[-1].z
+        self._recent.append(position)
+        while self._recent[0].stamp < position.stamp - _SPIKE_S:
+            self._recent.popleft()
         self.z = position.z - self._shift
         slot = floor(position.stamp / _PERIOD_S + 1e-3)
         if slot == self._slot:
@@ -176,10 +180,10 @@ class HeightSampler:
             return []
 
 
-def _was_reset(last: Position, position: Position) -> bool:
-    """Return whether the source has reported a reset, or has jumped back to its origin."""
-    jump = dist(last.xyz, position.xyz)
-    return position.resets != last.resets or (jump > CLIMB_M and hypot(*position.xyz) < _RESTART_SHARE * jump)
+def _was_reset(recent: Sequence[Position], position: Position) -> bool:
+    """Return whether the source has reported a reset, or has jumped back to its origin after a stay elsewhere."""
+    least_m = max(CLIMB_M, hypot(*position.xyz) / _RESTART_SHARE)
+    return position.resets != recent[-1].resets or all(dist(each.xyz, position.xyz) > least_m for each in recent)
 
 
 def with_z(table: Table, path: Path, report: ReadReport, default_header: Sequence[str] = ()) -> Table:

@@ -161,6 +161,11 @@ def test_no_fault_of_the_odometry_changes_the_height(later):
     np.testing.assert_allclose(heights, 2.0)
 
 
+def test_the_end_of_a_spike_near_the_origin_is_no_restart():
+    heights, _ = sample([(0.1, 0.0, 0.2)] * 5 + [(0.1, 0.0, -4.0)] + [(0.1, 0.0, 0.2)] * 5, is_used=True)
+    assert heights[-1] == 0.2
+
+
 def test_columns_of_north_east_and_down_are_converted(tmp_path):
     rows = [f"{k / 10},{robot},{k / 10},{k / 20},{-k / 10},0" for k in range(20) for robot in ("r1", "r2")]
     (tmp_path / "odometry.csv").write_text("\n".join(["t,robot,north,east,down,yaw", *rows]))
