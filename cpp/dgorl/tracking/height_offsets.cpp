@@ -25,17 +25,26 @@ Eigen::VectorXd offsets_in(const Mixture& mixture, const Hypothesis& h) {
   return out;
 }
 
+// Returns the prior variance of a member's offset around zero. A mean comes from the search, which knows the
+// size of a level better than its sign.
+double variance_of_level(const Mixture& mixture, const Hypothesis& h, int member, double widening) {
+  const ParameterPrior& prior = h.prior_of(mixture.model->parameters[mixture.members[member].height_offset]);
+  return widening * prior.variance + square(prior.mean);
+}
+
 // Returns the height of each member's antenna above the mirror plane. That plane passes through the members
-// without an offset, or else through the middle of the team.
+// without an offset, or else through the middle of the team, in which uncertain levels count less.
 Eigen::VectorXd heights_above_plane(const Mixture& mixture, const Hypothesis& h) {
   Eigen::VectorXd heights = offsets_in(mixture, h);
   Eigen::VectorXd is_exempt(mixture.size());
+  Eigen::VectorXd precision(mixture.size());
   for (int k = 0; k < mixture.size(); ++k) {
     heights[k] += mixture.members[k].height.reported + mixture.members[k].height.antenna;
     is_exempt[k] = offset_state(mixture, k) == kNoState;
+    precision[k] = is_exempt[k] ? 0.0 : 1.0 / variance_of_level(mixture, h, k, 1.0);
   }
-  const double plane = is_exempt.any() ? heights.dot(is_exempt) / is_exempt.sum() : heights.mean();
-  return heights.array() - plane;
+  const Eigen::VectorXd& weights = is_exempt.any() ? is_exempt : precision;
+  return heights.array() - heights.dot(weights) / weights.sum();
 }
 
 Eigen::VectorXd mirrored_offsets(const Mixture& mixture, const Hypothesis& h) {
@@ -52,9 +61,7 @@ double prior_of_mirror(const Mixture& mixture, const Hypothesis& h) {
   double log_odds = 0.0;
   for (int k = 0; k < mixture.size(); ++k) {
     if (!owns_height_offset(mixture, k)) continue;
-    const int parameter = mixture.members[k].height_offset;
-    const double variance =
-        h.widening_of(parameter) * h.prior_of(mixture.model->parameters[parameter]).variance;
+    const double variance = variance_of_level(mixture, h, k, h.widening_of(mixture.members[k].height_offset));
     log_odds += 0.5 * (square(own[k]) - square(mirrored[k])) / variance;
   }
   return log_odds;

@@ -80,6 +80,24 @@ def test_the_offsets_repair_heights_that_would_be_confidently_wrong():
 
 
 @pytest.mark.long
+@pytest.mark.long
+@pytest.mark.parametrize("level", [7.0, -8.0, -412.0], ids=["roof", "pit", "sea level"])
+def test_the_search_finds_a_distant_level(level):
+    heights = move(TEAM).heights + np.array([0.0, 0.0, 412.0 if level < -100.0 else 0.0])
+    log = fly(heights, np.array([0.0, 0.0, level]))
+    ticks = replay(log, {}, "unknown")
+    assert ticks[-1].estimates["r1"]["r3"].status is Status.TRACKED
+    found = score(log, ticks)
+    assert found["spatial_wrong_s"] == 0.0
+
+
+@pytest.mark.long
+def test_level_flight_leaves_the_side_of_a_distant_level_open():
+    peer = replay(fly(HOVERING, np.array([0.0, 0.0, 7.0])), {}, "unknown")[-1].estimates["r1"]["r3"]
+    assert peer.reason_code is ReasonCode.ABOVE_OR_BELOW
+    assert abs(peer.z - 7.0) < 2 * peer.z_sigma
+
+
 def test_level_flight_leaves_the_side_open_and_a_climb_settles_it():
     log = fly(late_climb())
     ticks = replay(log)

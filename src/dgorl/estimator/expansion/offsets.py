@@ -101,7 +101,7 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
         if np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m:
             guesses.append(wide.values[0])
         for values in guesses:
-            wide = distinct(concatenate_optima(wide, _search(step, graph, widened, start, values)), 1)
+            wide = distinct(concatenate_optima(wide, search_anew(step, graph, widened, start, values)), 1)
     # The wide prior may only have led to a better arrangement, which the narrow one allows too.
     again = coarse.improve(replace(wide, values=np.where(own.is_offset, 0.0, wide.values)))
     if again.cost[0] < wide.cost[0]:
@@ -167,7 +167,7 @@ def _widen(own: OwnCalibration, shortest: ShortestRanges) -> Calibration:
     return Calibration(own.parameters, mean, own.expected.covariance + added)
 
 
-def _search(step: Step, graph: HypothesisGraph, coarse: CoarseGraph, poses: Array, values: Array) -> Optima:
+def search_anew(step: Step, graph: HypothesisGraph, coarse: CoarseGraph, poses: Array, values: Array) -> Optima:
     """Return the optima of a coarse graph that are found from scratch, with the calibration ``values`` (p,)."""
     shifted = replace(graph, window=graph.window_at(values))
     shapes = shapes_of(shifted, poses, graph.drift(), step.seed)

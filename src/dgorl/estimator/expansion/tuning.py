@@ -99,6 +99,9 @@ class SearchTuning:
     """Wide offsets must stay the same for the first time if they remove that share of the cost, or else the second."""
     usual_shortest_distance_m: float = 3.0
     """The first guess of a wide offset is that the shortest ranges have this true length."""
+    guessed_levels: int = 3
+    refined_levels: int = 2
+    """Distant levels are tried for this many robots, and the best so many of these guesses are refined."""
 
     max_hypotheses: int = 8
     """The largest number of alternative arrangements that are kept for robots that are not merged yet."""

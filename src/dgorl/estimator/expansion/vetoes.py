@@ -22,6 +22,7 @@ class Veto(Enum):
     HELD = auto()
     UNDETERMINED = auto()
     OTHER_OFFSETS = auto()
+    OTHER_LEVELS = auto()
 
 
 def report_veto(veto: Veto, keys: Iterable[SegmentKey], **numbers: float) -> None:

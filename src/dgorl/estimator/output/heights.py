@@ -82,8 +82,9 @@ class Heights:
             variance = max(float(row @ offsets.covariance @ row), 0.0)
             of_one_side = max(float(row @ offsets.of_one_side @ row), 0.0)
             rise = rise.plus(Rise(float(row @ offsets.values), variance, of_one_side))
+        level = sum(sign * self._view.sensors.levels.get(robot, 0.0) for robot, sign in signs.items())
         prior = sum(self._view.height_offset_sigma(robot, self._now) ** 2 for robot in signs)
-        return rise.plus(Rise(0.0, prior, prior))
+        return rise.plus(Rise(level, prior, prior))
 
 
 def with_own_height(

@@ -51,7 +51,9 @@ def advance(previous: Checkpoint, view: MeasurementView, ego: str | None = None)
     now = previous.stamp + CHECKPOINT_INTERVAL
     failures = Failures()
     radios = previous.radios
-    result = Checkpoint(now, members=previous.members, jumps=previous.jumps, wide_offsets=previous.wide_offsets)
+    result = Checkpoint(
+        now, members=previous.members, jumps=previous.jumps, wide_offsets=previous.wide_offsets, levels=previous.levels
+    )
     with collect_events(now) as events, failures.guard(segment.key for segment in view.segments):
         if ego is not None and view.exceeds_neighborhood:
             previous, view = restrict_to_neighborhood(previous, view, ego, now)

@@ -56,6 +56,7 @@ class Checkpoint:
     """The estimated calibration parameters of the sensors."""
     wide_offsets: WideOffsets = field(default_factory=WideOffsets, kw_only=True)
     offset_doubts: OffsetDoubts = field(default_factory=OffsetDoubts, kw_only=True)
+    levels: Mapping[str, float] = field(default_factory=dict, kw_only=True)
     members: frozenset[str] | None = None
     """The robots and beacons in the estimated neighborhood, or None if the whole team is estimated."""
     has_shadowing: bool = False
@@ -173,5 +174,6 @@ class Checkpoint:
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
             findings = self.tagged_robots, self.odometry_faults, self.learned, self.world.replaced_at
-            self._sensors.append(Sensors(self.calibration, *noises, *findings, self.wide_offsets, self.offset_doubts))
+            offsets = self.wide_offsets, self.offset_doubts, self.levels
+            self._sensors.append(Sensors(self.calibration, *noises, *findings, *offsets))
         return self._sensors[0]

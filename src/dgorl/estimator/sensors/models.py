@@ -318,6 +318,8 @@ class Sensors:
     wide_offsets: WideOffsets = field(default_factory=WideOffsets)
     """The mean of the prior of the range offsets. It applies to each link that ``calibration`` lacks."""
     offset_doubts: OffsetDoubts = field(default_factory=OffsetDoubts)
+    levels: Mapping[str, float] = field(default_factory=dict)
+    """The prior means of the height offsets that have proved far outside the usual prior, in meters."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)
     _applied: list[Configuration] = field(default_factory=list, repr=False, compare=False)
 

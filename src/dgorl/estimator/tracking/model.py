@@ -211,9 +211,8 @@ def judge_sensors(view: MeasurementView, now: float) -> Circumstances:
     precise = (view.tables[kind].between(view.horizon(now), now, ends=False).sigma for kind in ("range", "bearing"))
     stating = frozenset(robot for robot in view.trajectories if view.covariance_since.get(robot, inf) < now)
     of_ranges = view.sensors.wide_offsets, find_coarseness(view, now)
-    return Circumstances(
-        *find_provenance(view, now), any(map(len, precise)), stating, *of_ranges, view.with_heights(now)
-    )
+    of_heights = view.with_heights(now), view.sensors.levels
+    return Circumstances(*find_provenance(view, now), any(map(len, precise)), stating, *of_ranges, *of_heights)
 
 
 def build_model(

@@ -83,6 +83,8 @@ class Circumstances(NamedTuple):
     """See ``find_coarseness``."""
     with_heights: frozenset[str] = frozenset()
     """The robots that have reported a height."""
+    levels: Mapping[str, float] = {}
+    """See ``Sensors.levels``."""
 
 
 @dataclass(frozen=True)
@@ -168,7 +170,7 @@ class TeamPriors:
         found = {}
         for owner in (*self.robots, *sorted(self.beacons)):
             if sigma := offset_sigma(self.configuration, owner, has_heights=owner in self.circumstances.with_heights):
-                prior = Prior(sigma**2)
+                prior = Prior(sigma**2, mean=self.circumstances.levels.get(owner, 0.0))
                 found[Parameter(HEIGHT_OFFSET, (owner,))] = ModelPriors(None, (prior,) * len(self.probabilities))
         return found
 

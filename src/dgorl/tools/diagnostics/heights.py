@@ -46,7 +46,7 @@ _RANGE_ERROR_M = 0.15
 _LEAST_SCATTER = 1.5
 """A height error is reported only if the deviation from a plane varies this many times more than noise explains."""
 _LARGEST_OFFSET_M = 5.0
-"""The estimator rarely finds a larger height offset."""
+"""A larger height offset needs a search of its own."""
 _ENDED_S = 10.0
 """A robot's heights have ended if its ranges go on for this much longer."""
 
@@ -96,8 +96,8 @@ def _check_against_links(
     excess, ends = max(excesses, default=(0.0, ()))
     if excess > _LARGEST_OFFSET_M:
         what = f"the heights of {' and '.join(ends)} differ by {excess:.0f} m more than their ranges allow"
-        remedy = "count all heights from the ground and not from sea level, or set `height_offset` under `devices`"
-        yield warning(AREA, what, remedy)
+        remedy = "for a quicker start, count all heights from the ground, or set `height_offset` under `devices`"
+        yield note(AREA, what, remedy)
     for robot, own in sorted(heights.items()):
         last_s = float(own.since(np.inf)[-1, 0])
         ranged_until_s = max((float(link.stamp.max()) for link in links if robot in link.ends), default=last_s)

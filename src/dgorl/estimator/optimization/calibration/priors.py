@@ -142,4 +142,6 @@ def expected_covariance(parameters: Sequence[Parameter], configuration: Configur
 def find_search_prior(view: MeasurementView, parameters: Sequence[Parameter], now: float) -> Array:
     """Return the covariance (p, p) of the prior with which the search estimates parameters at ``now`` seconds."""
     prior = expected_covariance(parameters, view.given, find_provenance(view, now)[0])
-    return prior + view.sensors.presumed_offsets(parameters).covariance_of(parameters)
+    of_radios = view.sensors.presumed_offsets(parameters).covariance_of(parameters)
+    levels = {Parameter(HEIGHT_OFFSET, (robot,)): level for robot, level in view.sensors.levels.items()}
+    return prior + of_radios + np.diag([levels.get(each, 0.0) ** 2 for each in parameters])

@@ -25,6 +25,7 @@ from dgorl.estimator.optimization.problem import DensePrior, Indices, Loss, Prob
 from dgorl.estimator.optimization.residuals import MODELS
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.sensors.obstacles import build_site
+from dgorl.estimator.sensors.parameter import Parameter
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.standstill import MOTION, count_stationary_steps
@@ -179,10 +180,11 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
 
 
 def _find_height_offset(view: MeasurementView, robot: str, last: int) -> tuple[float, float]:
-    """Return the tracked height offset in meters, or else zero and its variance up to the keyframe ``last``."""
-    if estimate := view.sensors.calibration.value(HEIGHT_OFFSET, robot):
-        return estimate, 0.0
-    return 0.0, (GRAPH.unknown_height_share * view.height_offset_sigma(robot, last / KEYFRAMES_PER_SECOND)) ** 2
+    """Return the tracked height offset in meters, or else its prior mean and variance up to the keyframe ``last``."""
+    if Parameter(HEIGHT_OFFSET, (robot,)) in view.sensors.calibration:
+        return view.sensors.calibration.value(HEIGHT_OFFSET, robot), 0.0
+    sigma = GRAPH.unknown_height_share * view.height_offset_sigma(robot, last / KEYFRAMES_PER_SECOND)
+    return view.sensors.levels.get(robot, 0.0), sigma**2
 
 
 def window_of(view: MeasurementView, component: Component, core: _core.Window, pin: int | None = None) -> Window:

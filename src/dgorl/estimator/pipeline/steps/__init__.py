@@ -11,6 +11,7 @@
 - ``restore_survey`` returns the world frame of surveyed beacons.
 - ``localize_on_map`` runs Monte Carlo localization.
 - ``expand`` runs stages 2 and 3, and ``judge_searched`` reports the robots that do not fit them.
+- ``weigh_levels`` tries distant levels of flying robots before each merge.
 - ``judge_poses`` keeps the record of each world pose, and lets the table of verdicts act on it.
 - ``check_walls`` adds the findings of the site map.
 """

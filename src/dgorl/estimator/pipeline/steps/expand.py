@@ -8,6 +8,7 @@ from math import inf
 
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
+from dgorl.estimator.expansion.levels import FoundLevels
 from dgorl.estimator.expansion.offsets import Weighing
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.optimization.graph.component import Component, DeadReckonedPose, Step, single_component
@@ -15,6 +16,7 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.calibrate import calibrate
 from dgorl.estimator.pipeline.steps.judge_searched import report_fit
 from dgorl.estimator.pipeline.steps.split import find_dead_reckoned_poses
+from dgorl.estimator.pipeline.steps.weigh_levels import adopt_levels, weigh_levels
 from dgorl.estimator.pipeline.steps.weigh_offsets import adopt_offsets, weigh_searched_offsets
 from dgorl.estimator.pipeline.track_runner import left_out_of, merge_linked
 from dgorl.estimator.recovery import Failures
@@ -31,18 +33,18 @@ from dgorl.estimator.world.monte_carlo.placing import passes_map
 def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Failures) -> Checkpoint:
     """Return the checkpoint after the search, with a track for each component that it has merged.
 
-    A search that finds other offsets of the radios is repeated with these.
+    A search that finds other levels of the robots, or other offsets of the radios, is repeated with these.
     """
-    searched, other_offsets = _search_once(checkpoint, view, failures)
-    if other_offsets is None:
+    searched, other = _search_once(checkpoint, view, failures)
+    if other is None:
         return searched
-    adopted = adopt_offsets(checkpoint, other_offsets)
+    adopted = adopt_levels(checkpoint, other) if isinstance(other, FoundLevels) else adopt_offsets(checkpoint, other)
     return _search_once(adopted, adopted.applied_to(view), failures)[0]
 
 
 def _search_once(
     checkpoint: Checkpoint, view: MeasurementView, failures: Failures
-) -> tuple[Checkpoint, Weighing | None]:
+) -> tuple[Checkpoint, FoundLevels | Weighing | None]:
     step = Step(view, {}, checkpoint.stamp)
     tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.robots.valid_from)
     hubs = _find_hubs(Step.at(view, step.now), tracks)
@@ -53,14 +55,15 @@ def _search_once(
     held = checkpoint.robots.excluded.union(hubs)
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
-    other_offsets = None
+    other: FoundLevels | Weighing | None = None
     with failures.guard(key for each in singles for key in each.segments):
         dead_reckoned = find_dead_reckoned_poses(checkpoint, view)
         found = _expand_trusted_first(checkpoint, unblocked, components, dead_reckoned, held)
-        doubts, may_merge, other_offsets = weigh_searched_offsets(
-            checkpoint, found.hypothesis_sets, Step.at(unblocked, step.now)
-        )
-        checkpoint = replace(checkpoint, offset_doubts=doubts)
+        weighed = Step.at(unblocked, step.now)
+        may_merge = False
+        if (other := weigh_levels(found.hypothesis_sets, weighed)) is None:
+            doubts, may_merge, other = weigh_searched_offsets(checkpoint, found.hypothesis_sets, weighed)
+            checkpoint = replace(checkpoint, offset_doubts=doubts)
         if not may_merge:
             found = found._replace(components=components)
         for component in _select_merged(found, components):
@@ -80,7 +83,7 @@ def _search_once(
     on_map = {key: each for key, each in checkpoint.particle_filters.items() if key not in select_in_world(kept)}
     searched = replace(checkpoint, tracks=kept, hypothesis_sets=tuple(sets), robots=robots, particle_filters=on_map)
     calibrated = calibrate(searched.with_odometry_faults_of(kept, view.horizon(step.now)), unblocked)
-    return calibrated, other_offsets
+    return calibrated, other
 
 
 def _find_hubs(step: Step, tracks: Sequence[Track]) -> dict[SegmentKey, Component]:

@@ -49,6 +49,7 @@ WORDINGS: Mapping[str, Wording] = {
             "pose_changed": "the previous checkpoint had found another pose",
             "unfit": "their data do not fit the best hypothesis",
             "other_offsets": "other offsets of their radios explain the ranges better",
+            "other_levels": "another take-off level explains the ranges better",
             "unknown_aisle": "the position on the site map is still too uncertain",
             "beacon_may_flip": "a beacon may lie on either side of a straight path",
             "unknown_path_loss": "there is only RSSI, and its model is not estimated yet",
