@@ -99,8 +99,10 @@ bool questions_clutter(const Mixture& mixture, std::int64_t keyframe) {
 bool has_diverged(const Mixture& mixture, const Hypothesis& h) {
   double sum = h.weight, largest = 0.0;
   for (int k = 0; k < h.gaussian.size(); ++k) sum += h.gaussian[k] + h.gaussian.covariance(k, k);
+  const std::vector<int>& heights = mixture.height_states;  // These may count from sea level.
   for (const int state : mixture.parameter_states)
-    largest = std::max(largest, std::abs(h.gaussian.value(state)));
+    if (std::find(heights.begin(), heights.end(), state) == heights.end())
+      largest = std::max(largest, std::abs(h.gaussian.value(state)));
   return !std::isfinite(sum) || largest > kLargestParameter;
 }
 

@@ -53,14 +53,15 @@ class OwnCalibration(GraphParameters):
         return np.array([parameter.name == OFFSET.name for parameter in self.parameters])
 
     @cached_property
-    def _is_scale(self) -> Array:
-        return np.array([parameter.name.endswith("_scale") for parameter in self.parameters])
+    def _is_scale(self) -> NDArray[np.bool_]:
+        return np.array([parameter.name.endswith("_scale") for parameter in self.parameters], bool)
 
     def values_of(self, calibration: Calibration) -> Array:
         """Return the values (p,) that give this calibration."""
         complete = calibration.completed_by(self.presumed)
         change = complete.values_of(self.parameters) - self.shared.values_of(self.parameters)
-        return np.where(self._is_scale, np.expm1(change), change)
+        change[self._is_scale] = np.expm1(change[self._is_scale])
+        return change
 
     def calibration_at(self, values: Array) -> Calibration:
         """Return the shared calibration with these values (p,) applied."""
