@@ -75,6 +75,14 @@ def test_antenna_delays_that_were_never_set_misplace_nobody_among_three_robots(r
     assert found.offsets["r2"] == pytest.approx(77.0, abs=1.0)
 
 
+def test_the_distance_in_a_convoy_covers_an_antenna_delay_that_was_never_set():
+    log = dgorl.simulate(Scenario(robots=3, route="convoy", sensors=("range",), gyro=True, steps=80, seed=2))
+    *_, last = dgorl.localize(with_offsets(log, {"r2": 154.0}), {"period": 10.0}, egos=["r1"])
+    peer = last.estimates["r1"]["r2"]
+    true_distance = np.linalg.norm(log.truth["r2"][-1, 1:3] - log.truth["r1"][-1, 1:3])
+    assert peer.distance == pytest.approx(true_distance, abs=3 * peer.distance_sigma)
+
+
 @pytest.mark.parametrize("robots", [2, 3, 5])
 def test_sound_radios_keep_the_narrow_prior(robots):
     found = replay(team(robots, 2))

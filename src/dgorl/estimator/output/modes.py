@@ -4,17 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from math import pi, sqrt
+from math import atan2, hypot, pi, sqrt
 
 import numpy as np
 
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimate import PeerHypothesis
+from dgorl.estimator.expansion.offsets import may_be_wide
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 
 UNIFORM_ANGLE_VARIANCE = pi**2 / 3
@@ -23,6 +26,23 @@ UNIFORM_ANGLE_VARIANCE = pi**2 / 3
 
 ROUNDING = 1e-15
 """Eigenvalues below this fraction of a covariance's trace are treated as rounding error."""
+
+
+def cover_antenna_delay(view: MeasurementView, radios: Sequence[str], mode: PeerHypothesis) -> PeerHypothesis:
+    """Widen the distance of an unusually far candidate pose, if one of its ``radios`` was never confirmed.
+
+    Its antenna delay may be unset, and only motion shows that. Any shorter distance then lies within 2 σ.
+    """
+    x, y, heading = mode.pose.tolist()
+    distance = hypot(x, y)
+    if distance <= STATISTICS.sensors.unusual_range_m or not may_be_wide(view):
+        return mode
+    if all(name in view.sensors.learned or name in view.given.beacons for name in radios):
+        return mode
+    assert mode.tangent_covariance is not None
+    added = rotate_covariance(atan2(y, x), np.diag([(distance / 2) ** 2, 0.0, 0.0]))
+    tangent = mode.tangent_covariance + rotate_covariance(-heading, added)
+    return replace(mode, covariance=mode.covariance + added, tangent_covariance=tangent)
 
 
 def limit_to_uniform_heading(seen: Relative) -> Relative:

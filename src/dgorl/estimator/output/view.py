@@ -19,7 +19,7 @@ from dgorl.estimator.output.dead_reckoning import Twist, actual_twist
 from dgorl.estimator.output.fresh_data import collect_fresh_data
 from dgorl.estimator.output.heights import Heights
 from dgorl.estimator.output.maneuver_text import describe
-from dgorl.estimator.output.modes import find_modes, limit_to_uniform_heading
+from dgorl.estimator.output.modes import cover_antenna_delay, find_modes, limit_to_uniform_heading
 from dgorl.estimator.output.prediction import relative_velocity, twist_of
 from dgorl.estimator.output.range_bounds import RangeRows, RecentRanges
 from dgorl.estimator.output.reasons import Reason, because
@@ -341,7 +341,9 @@ class RobotView:
         )
         if not reason.remedy:
             reason = replace(reason, after=last_discontinuity(self._view, (segment, own), self._now))
-        return self._with_modes(segment, modes, reason, age)
+        radios = own.key.robot, segment.key.robot
+        covering = tuple([cover_antenna_delay(self._view, radios, mode) for mode in modes])
+        return self._with_modes(segment, covering, reason, age)
 
     def _ambiguity(self, hypothesis_set: HypothesisSetNow, own: Segment, segment: Segment, modes: int) -> Reason:
         """Return why the hypotheses leave a peer's pose ambiguous.
