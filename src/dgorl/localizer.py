@@ -67,7 +67,8 @@ from dgorl.sensing.height_offsets import has_height_offsets
 from dgorl.sensing.nlos_flags import FlagCheck
 
 _POSES = (RelativePose, Fix)
-_NEEDS_NO_NOTE = frozenset(get_args(Measurement)) - set(_POSES)
+_MEASUREMENTS = get_args(Measurement)
+_NEEDS_NO_NOTE = frozenset(_MEASUREMENTS) - set(_POSES)
 
 
 def _refuse_copy(self: object) -> NoReturn:
@@ -501,7 +502,7 @@ class Localizer:
 
         If measurements keep arriving more than 10 s late, they take effect only every 5 s of ``now``.
         """
-        expect(measurement, Measurement, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
+        expect(measurement, _MEASUREMENTS, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
         self.team.add(measurement, check_flag=True)
 
     def prepare(self, now: float) -> bool:

@@ -55,6 +55,13 @@ class _Radio:
     latest: dict[str, float] = field(default_factory=dict)
     changes: list[float] = field(default_factory=list)
 
+    def judge(self) -> None:
+        """Note the time if the flag has just stuck or recovered."""
+        newest = max(self.latest.values())
+        is_stuck = _is_stuck(self.flagged, self.total) and newest - self.first >= LEAST_LIVE_S
+        if is_stuck != len(self.changes) % 2:
+            self.changes.append(newest)
+
 
 class FlagCheck:
     """Does the same for measurements as they arrive. A flag counts as stuck for as long as the ranges so far say so."""
@@ -70,13 +77,12 @@ class FlagCheck:
         if m.stamp > radio.latest.get(m.peer, -inf):  # A duplicate must not count again.
             radio.latest[m.peer] = m.stamp
             radio.total += 1
-            radio.flagged += _is_flagged(m)
-            is_stuck = (
-                _is_stuck(radio.flagged, radio.total) and max(radio.latest.values()) - radio.first >= LEAST_LIVE_S
-            )
-            if is_stuck != len(radio.changes) % 2:
-                radio.changes.append(max(radio.latest.values()))
-        return replace(m, nlos_probability=None) if bisect_left(radio.changes, m.stamp) % 2 else m
+            if m.nlos_probability:
+                radio.flagged += _is_flagged(m)
+            if radio.flagged >= LEAST_RANGES:
+                radio.judge()
+        was_stuck = radio.changes and bisect_left(radio.changes, m.stamp) % 2
+        return replace(m, nlos_probability=None) if was_stuck else m
 
     def faults(self) -> list[SensorFault]:
         """Return a fault for each radio whose flag is stuck."""
