@@ -592,6 +592,9 @@ class Correction {
            z_.type != FactorType::kBearing && z_.a.antenna.isZero() && z_.b.antenna.isZero();
   }
 
+  // The two directions of an RSSI link have their own offsets, which would pass for scatter.
+  bool shows_scatter(const Branch& b) const { return z_.type == FactorType::kRange && !b.is_blocked; }
+
   // Each sample counts with the share of its information that is about the variance in question.
   void learn(Hypothesis& h, const Branch& b) const {
     SourceBelief& belief = h.sources[z_.source];
@@ -600,6 +603,8 @@ class Correction {
     if (b.is_blocked && is_parked()) return;
     belief.white[b.is_blocked].add((b.noise + surplus) * z_.samples() / square(z_.sigma),
                                    square(b.noise / b.variance));
+    if (const double differences = z_.samples() - 1.0; differences > 0.0 && shows_scatter(b))
+      belief.scatter.add(z_.scatter.squares(parents_[b.parent].expected.rate) / differences, differences);
     if (b.is_blocked || model_.slow == 0.0 || stateless_nlos_bias() > 0.0 || !mixture_.model->learns) return;
     const LinkBelief& link = h.links[number_];
     const double error = state_ == kNoState ? link.error : h.gaussian[state_];
@@ -648,10 +653,23 @@ void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double inn
   h.gaussian.undo_update(part.data(), innovation, variance);
 }
 
+// Successive ranges can share their noise, so a median can be noisier than their scatter suggests, but never
+// less noisy.
+const Learned& white_evidence(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
+  const SourceBelief& belief = h.sources[number];
+  const auto estimate = [&](const Learned& each) {
+    return each.variance(model.sources[number].white, model.statistics.white_noise_samples);
+  };
+  const bool scatters_more =
+      belief.scatter.count > 0.0 && estimate(belief.scatter) > estimate(belief.white[0]);
+  return scatters_more ? belief.scatter : belief.white[0];
+}
+
 double white_noise(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
   const SourceModel& source = model.sources[number];
-  return std::max(h.sources[number].white[0].variance(source.white, model.statistics.white_noise_samples),
-                  source.least_white);
+  return std::max(
+      white_evidence(model, h, number).variance(source.white, model.statistics.white_noise_samples),
+      source.least_white);
 }
 
 double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
@@ -738,8 +756,8 @@ void fade_statistics(Mixture& mixture, double seconds) {
   for (Hypothesis& h : mixture.hypotheses)
     for (SourceBelief& b : h.sources)
       for (double* sum : {&b.white[0].sum, &b.white[0].count, &b.white[1].sum, &b.white[1].count, &b.slow.sum,
-                          &b.slow.count, &b.changes[0], &b.changes[1], &b.seconds[0], &b.seconds[1],
-                          &b.outliers, &b.count, &b.variances})
+                          &b.slow.count, &b.scatter.sum, &b.scatter.count, &b.changes[0], &b.changes[1],
+                          &b.seconds[0], &b.seconds[1], &b.outliers, &b.count, &b.variances})
         *sum *= kept;
 }
 

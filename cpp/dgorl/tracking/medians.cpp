@@ -21,7 +21,7 @@ const LinkRow* find_middle(const LinkRow* first, const LinkRow* last) {
 
 Median find_median(const LinkRow* first, const LinkRow* last, const Agreement& agreement) {
   const LinkRow& middle = *find_middle(first, last);
-  Median out{middle.link, *middle.row, middle.a, middle.b, {}, {}};
+  Median out{middle.link, *middle.row, middle.a, middle.b, {}, {}, {}};
   const int source = static_cast<int>(middle.link[0]);
   double weights = 0.0, change = 0.0, delay = 0.0, nlos = 0.0;
   for (const LinkRow* each = first; each != last; ++each) {
@@ -32,6 +32,7 @@ Median find_median(const LinkRow* first, const LinkRow* last, const Agreement& a
         std::abs(difference) <= std::hypot(noise, agreement.slow) + agreement.rate * std::abs(apart);
     (agrees ? out.averaged : out.strays).push_back(key_of(row, source));
     if (!agrees) continue;
+    out.scatter.add(difference, apart, row.sigma);
     const double weight = square(middle.row->sigma / row.sigma);
     weights += weight;
     change += weight * difference;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "dgorl/faults/link_test.hpp"
+#include "dgorl/tracking/scatter.hpp"
 #include "dgorl/window/window.hpp"
 
 namespace dgorl {
@@ -24,6 +25,7 @@ struct Median {
   Measurement row;
   int a, b;
   std::vector<RowKey> averaged, strays;
+  Scatter scatter;
 };
 
 // By how much two sound measurements of a link can differ: by `noise` [sigma], by `slow` in their unit, and

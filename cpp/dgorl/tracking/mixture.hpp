@@ -147,6 +147,7 @@ struct Learned {
 // What one hypothesis has learned about one source. Index 0 is for clear links, and 1 for blocked ones.
 struct SourceBelief {
   Learned white[2], slow;
+  Learned scatter;  // the white noise that the ranges within the medians of clear links show
   double changes[2] = {},
          seconds[2] = {};  // how often links have left each state, and how long they were in it
   double outliers = 0.0, count = 0.0;

@@ -83,6 +83,7 @@ SensorPose linearize(const Mixture& mixture, const Hypothesis& h, const SensorPl
   out.pose = body;
   out.pose.x = position.x();
   out.pose.y = position.y();
+  out.velocity = own.velocity + own.rate * quarter_turn(arm);
   const auto add = [&](int at, const Vector2& by_position, double by_heading) {
     add_state(out, at, by_position, by_heading);
   };
@@ -245,6 +246,7 @@ Expectation expect(const Mixture& mixture, const Hypothesis& h, const Observatio
   }
   if (rise.size > 0) add_height_offsets(e, h.gaussian.variance(rise), rise, height, distance);
   e.second_order += square(e.per_metre) * (a.rest + b.rest);
+  e.rate = by_position.dot(b.velocity - a.velocity);
   add_sensor(e.row, a, {-by_position.x(), -by_position.y(), z.type == FactorType::kBearing ? -1.0 : 0.0});
   add_sensor(e.row, b, {by_position.x(), by_position.y(), 0.0});
   const int of_b = source.has_pair_offsets ? mixture.members[z.b.member].offsets[z.source] : kNoParameter;

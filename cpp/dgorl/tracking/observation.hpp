@@ -2,6 +2,7 @@
 #pragma once
 
 #include "dgorl/tracking/mixture.hpp"
+#include "dgorl/tracking/scatter.hpp"
 
 namespace dgorl {
 
@@ -34,6 +35,7 @@ struct Observation {
   bool has_heights = false;                        // whether it depends on the heights of its ends
   // The part of `height` that the members have reported [m], and its variance.
   double reported_height = 0.0, height_variance = 0.0;
+  Scatter scatter = {};  // of the averaged rows
 
   double samples() const { return static_cast<double>(std::max<std::size_t>(averaged.size(), 1)); }
 };
@@ -57,6 +59,7 @@ struct SensorPose {
   Pose pose;
   LinearForm rows[3];
   double rest = 0.0;  // the variance [m^2] of its position that the rows leave out
+  Vector2 velocity = Vector2::Zero();
 };
 
 // `delay` is the parameter by which a measurement is older than its timestamp. Only radios and cameras have a
@@ -71,6 +74,7 @@ struct Expectation {
   double per_metre;     // the change of the value with the positions; negative if it falls with the distance
   double second_order;  // the variance of what the linearization leaves out
   double bend = 0.0;    // the part of that variance which successive ranges share
+  double rate = 0.0;    // the change of the expected value per second
 };
 
 // Gives the parameters that a measurement depends on their states.

@@ -260,7 +260,7 @@ std::vector<Observation> Reader::take_reached(const Mixture& mixture, std::vecto
     return last[member].second;
   };
   for (Median& median : medians) {
-    const auto& [link, row, a, b, averaged, strays] = median;
+    const auto& [link, row, a, b, averaged, strays, scatter] = median;
     if (row.stamp > std::min({mixture.members[a].stamp, mixture.members[b].stamp, to})) {
       later.push_back(std::move(median));
       continue;
@@ -275,6 +275,7 @@ std::vector<Observation> Reader::take_reached(const Mixture& mixture, std::vecto
       z.radio_log_odds += radio_log_odds(kLabelProbability);
     z.averaged = std::move(median.averaged);
     z.strays = std::move(median.strays);
+    z.scatter = scatter;
     if (z.type != FactorType::kRssi || !is_ranged(mixture, component_, z)) out.push_back(std::move(z));
   }
   medians = std::move(later);

@@ -21,10 +21,11 @@ def range_noise(log):
     return team.checkpoint.noise["range"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("times", [1.0, 3.0])
-def test_the_white_noise_is_found_whatever_the_ranges_state(times):
-    log = simulate(TEAM)
+@pytest.mark.parametrize("period", [0.25, 0.1])
+def test_the_white_noise_is_found_whatever_the_ranges_state(times, period):
+    log = simulate(replace(TEAM, period=period, steps=round(60 / period)))
     stated = (replace(m, sigma=m.sigma / times) if isinstance(m, Range) else m for m in log.measurements)
     assert np.sqrt(range_noise(replace(log, measurements=tuple(stated))).white) == pytest.approx(times, rel=0.15)
 
