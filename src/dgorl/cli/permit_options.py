@@ -37,23 +37,27 @@ class PermitOptions:
     """The speed limit at a small margin, and near a peer that is not located."""
 
 
-def read_permit_settings(options: PermitOptions, configuration: Configuration, team: Path) -> PermitSettings:
-    """Return the settings of the permit for a team file and its ``configuration``. Raises ConfigurationError."""
-    from dgorl.permit.settings import PermitSettings  # Importing late keeps --help and usage errors fast.
-
-    sigma = PermitSettings.max_sigma if options.max_sigma is None else options.max_sigma
-    radius = PermitSettings.robot_radius if options.robot_radius is None else options.robot_radius
-    if not 0 < sigma < inf:
-        raise ConfigurationError(f"--max-sigma must be a positive number of meters, got {sigma:g}")
-    if not 0 < radius <= LARGEST_ROBOT_RADIUS_M:
+def check_permit_options(options: PermitOptions) -> None:
+    """Raise ConfigurationError for a value that no robot can have."""
+    if options.max_sigma is not None and not 0 < options.max_sigma < inf:
+        raise ConfigurationError(f"--max-sigma must be a positive number of meters, got {options.max_sigma:g}")
+    if options.robot_radius is not None and not 0 < options.robot_radius <= LARGEST_ROBOT_RADIUS_M:
         expected = f"more than 0 and at most {LARGEST_ROBOT_RADIUS_M:g} meters"
-        raise ConfigurationError(f"--robot-radius must be {expected}, got {radius:g}")
+        raise ConfigurationError(f"--robot-radius must be {expected}, got {options.robot_radius:g}")
     if not 0 <= options.peer_radius <= LARGEST_PEER_RADIUS_M:
         expected = f"from 0 to {LARGEST_PEER_RADIUS_M:g} meters"
         raise ConfigurationError(f"--peer-radius must be {expected}, got {options.peer_radius:g}")
     if not 0 < options.harmless_speed < inf:
         remedy = "For a stop, use `--small-margin stop`."
         raise ConfigurationError(f"--harmless-speed must be positive, got {options.harmless_speed:g}. {remedy}")
+
+
+def read_permit_settings(options: PermitOptions, configuration: Configuration, team: Path) -> PermitSettings:
+    """Return the settings for checked options, a team file and its ``configuration``. Raises ConfigurationError."""
+    from dgorl.permit.settings import PermitSettings  # Importing late keeps --help and usage errors fast.
+
+    sigma = PermitSettings.max_sigma if options.max_sigma is None else options.max_sigma
+    radius = PermitSettings.robot_radius if options.robot_radius is None else options.robot_radius
     settings = PermitSettings(
         configuration, sigma, radius, options.peer_radius, options.small_margin, options.harmless_speed
     )

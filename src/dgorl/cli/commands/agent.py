@@ -20,7 +20,7 @@ from tyro.conf import arg
 
 from dgorl.cli.main import FAILURE, USAGE
 from dgorl.cli.parsing import Endpoint, File, Seconds, parse
-from dgorl.cli.permit_options import PermitOptions, read_permit_settings
+from dgorl.cli.permit_options import PermitOptions, check_permit_options, read_permit_settings
 from dgorl.cli.signals import INTERRUPTED, Terminated
 from dgorl.errors import DgorlError
 from dgorl.live.agent.json_logs import log_to_stderr
@@ -166,6 +166,7 @@ def _setup(options: Options) -> Setup:
     for name in ("clock_offset", "clock_drift"):
         if not isfinite(getattr(options, name)):
             raise ConfigurationError(f"command line: --{name.replace('_', '-')} must be a number")
+    check_permit_options(options)
     team = team_of(options.team, options.robot)
     permit = read_permit_settings(options, team.configuration, options.team)
     stdin, pace = LinesIn(sys.stdin.fileno()), None

@@ -26,7 +26,7 @@ from tyro.conf import arg
 
 from dgorl.cli.commands.agent import RobotOptions, parse_robot_options, run_robot, team_of
 from dgorl.cli.parsing import Endpoint, Folder
-from dgorl.cli.permit_options import read_permit_settings
+from dgorl.cli.permit_options import check_permit_options, read_permit_settings
 from dgorl.configuration import supplied_settings
 from dgorl.errors import ConfigurationError
 from dgorl.live.agent.json_logs import log_to_stderr
@@ -182,7 +182,7 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     team_tf = options.team_tf or options.localizer
     flag = "--localizer" if options.localizer else "--team-tf"
     _check_tolerance(options)
-    _check_permit_options(options)
+    _check_permit(options)
     if not ABSOLUTE_NAME.fullmatch(resolve(options.speed_limit_topic, options.namespace)):
         raise ConfigurationError(f"--speed-limit-topic must be a topic name, got {options.speed_limit_topic!r}")
     frames = _choose_frames(options)
@@ -271,12 +271,13 @@ def _check_tolerance(options: Options) -> None:
         raise ConfigurationError("--transform-tolerance must come with --localizer or --team-tf. Add one of them.")
 
 
-def _check_permit_options(options: Options) -> None:
-    """Refuse the options that would protect nothing, because only a localizer and a guard use the permit."""
+def _check_permit(options: Options) -> None:
+    """Refuse impossible values, and options that protect nothing, as only a localizer and a guard use the permit."""
     for name in ("max_sigma", "robot_radius", "small_margin", "harmless_speed", "speed_limit_topic"):
         is_used = options.localizer or (options.guard is not None and name != "speed_limit_topic")
         if not is_used and getattr(options, name) != getattr(Options, name):
             raise ConfigurationError(f"--{name.replace('_', '-')} must come with --localizer. Add that option.")
+    check_permit_options(options)
 
 
 def _choose_frames(options: Options) -> Frames:
