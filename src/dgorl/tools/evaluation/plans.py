@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import asdict, dataclass, replace
@@ -158,6 +159,7 @@ def compare_setups(
         with watch(number, len(driving) * count_updates(own)) as on_update:
             for k in driving:  # A team that has driven holds all its measurements, so it is dropped at once.
                 rounds.setdefault(k, []).append(assess_team(teams.pop(k), on_update))
+                gc.collect()  # Its estimator refers to itself.
         scores = {k: [driving_of(each).restricted_shares[0] for each in rounds[k]] for k in contenders}
         recommendation = recommend(scores)
         if recommendation.is_stable:
