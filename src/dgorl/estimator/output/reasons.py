@@ -109,13 +109,13 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
         "position 1σ {sigma:.2f} m exceeds {limit:.2f} m; the least certain part is {directions}",
         "",
     ),
-    ReasonCode.HEADING_UNCERTAIN: ("heading 1σ {sigma:.0f}° exceeds {limit:.0f}°", ""),
+    ReasonCode.HEADING_UNCERTAIN: ("heading 1σ {sigma:.1f}° exceeds {limit:g}°", ""),
     ReasonCode.HEADING_UNOBSERVABLE: (
         "{robot} is stationary, and its heading becomes observable only when it drives",
         "{robot}: drive a circle",
     ),
     ReasonCode.HEADING_OUTDATED: (
-        "heading 1σ {sigma:.0f}° exceeds {limit:.0f}°, because the peer may have turned since its last odometry",
+        "heading 1σ {sigma:.1f}° exceeds {limit:g}°, because the peer may have turned since its last odometry",
         "wait for its odometry",
     ),
     ReasonCode.ABOVE_OR_BELOW: (
