@@ -20,6 +20,7 @@ from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.replay import replay
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.floors.team import SteeredTeam
+from dgorl.tools.evaluation.recommendation import TOLERANCE
 from dgorl.tools.evaluation.records import collect
 from dgorl.tools.evaluation.trials import run_trial
 from dgorl.tools.plotting.mounting import LABEL_ROOM_PT, place_labels
@@ -213,7 +214,10 @@ def test_a_plan_compares_five_setups_and_writes_the_anchors(
     (tmp_path / "team.yaml").write_text(f"team: lab\nrobots: [r1]\ninsecure: true\n{section}")
     written = TeamFile.read(tmp_path / "team.yaml").configuration.beacons
     assert len(written) == (summary["recommended_anchors"] or 4)
-    assert is_narrow or summary["recommended_anchors"] == 0
+    # No wall slows a robot in the open hall, but both have one goal. A stop for the peer there can cost enough of these
+    # short rounds to justify the fewest anchors.
+    lidar, *anchored = (each["driving"]["restricted_fraction"] for each in summary["setups"][1:])
+    assert is_narrow or summary["recommended_anchors"] == (0 if lidar - min(anchored) <= TOLERANCE else 4)
     assert all(list(at) == summary["anchors"][name] for name, at in written.items())
     with opened(browser, (tmp_path / "out/report.html").as_uri()) as page:
         page.wait_for_selector("body[data-ready=yes]")

@@ -80,7 +80,6 @@ def test_the_offsets_repair_heights_that_would_be_confidently_wrong():
 
 
 @pytest.mark.long
-@pytest.mark.long
 @pytest.mark.parametrize("level", [7.0, -8.0, -1412.0], ids=["roof", "pit", "sea level"])
 def test_the_search_finds_a_distant_level(level):
     heights = move(TEAM).heights + np.array([0.0, 0.0, -level if level < -100.0 else 0.0])

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import replace
 from functools import reduce
+from itertools import pairwise
 from math import inf, nan
 from pathlib import Path
 
@@ -18,6 +19,7 @@ import dgorl
 from dgorl import Configuration, Localizer, Odometry, Scenario, TeamPose, localize, se2, simulate
 from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError
+from dgorl.live.agent.continuity import JUMP_M, JUMP_RAD
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report, team_pose_of
@@ -170,11 +172,12 @@ def test_the_status_says_why_there_is_no_pose() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("outage_s", "jumps"), [(2.0, 0), (40.0, 1)])
+@pytest.mark.parametrize(("outage_s", "seed"), [(2.0, 0), (2.0, 1), (40.0, 0)])
 def test_an_agent_counts_a_jump_if_the_backlog_of_the_reference_moves_the_frame(
-    tmp_path: Path, outage_s: float, jumps: int
+    tmp_path: Path, outage_s: float, seed: int
 ) -> None:
-    log = team_log(round(35 + outage_s))
+    """Even after 2 s, the frame's σ is twice the limit of a jump, so only the correction shows whether one is due."""
+    log = team_log(round(35 + outage_s), seed)
     with live(log, tmp_path) as team:
         reports, reference = list(team.run(20.0)), team.agents["r1"]
         with pytest.MonkeyPatch.context() as patch:
@@ -183,6 +186,11 @@ def test_an_agent_counts_a_jump_if_the_backlog_of_the_reference_moves_the_frame(
         reports += team.run(35.0 + outage_s)
     own = [report for report in reports if report.robot == "r3" and report.stamp >= 20.0]
     assert {report.team_frame_status for report in own} == {"valid", "propagated"}
+    last, first = next((a, b) for a, b in pairwise(own) if a.team_pose.propagated_by and not b.team_pose.propagated_by)
+    expected = se2.compose(last.team_pose.pose, se2.between(last.dead_reckoning, first.dead_reckoning))
+    x, y, theta = se2.between(expected, first.team_pose.pose)
+    jumps = int(np.hypot(x, y) > JUMP_M or abs(theta) > JUMP_RAD)
+    assert jumps or outage_s == 2.0
     assert (own[0].team_pose.jumps, own[-1].team_pose.jumps, own[-1].team_frame_status) == (0, jumps, "valid")
     driven = se2.between(*truth_at(log.truth, "r3", np.array([20.0, 30.0])))
     assert se2.between(own[0].dead_reckoning, own[20].dead_reckoning) == pytest.approx(driven, abs=0.4)
