@@ -60,6 +60,7 @@ def one_of(choices: Sequence[str]) -> PrimitiveConstructorSpec[str]:
 
 
 _registry = ConstructorRegistry()
+_ANCHOR_COMMANDS = ("demo", "simulate", "radios")
 _DECORATION = re.compile(r"\x1b\[[\d;]*m|╭.*|[\u2500-\u257f]")
 """Matches the colors, the title and the box that tyro draws around an error."""
 
@@ -78,7 +79,8 @@ def parse(
     If ``report`` is given, it receives a usage error as one line, which is then not printed. ``default`` supplies the
     values of all omitted options, including the required ones. Raises LogError for a faulty file of anchors.
     """
-    arguments = _expand_anchor_file(arguments)
+    if command in _ANCHOR_COMMANDS:
+        arguments = _expand_anchor_file(arguments, counts_from_antennas=command != "radios")
     captured = io.StringIO()
     # tyro echoes arguments unescaped, and a shell glob can turn a file name with control characters into one.
     is_printable = all(argument == printable(argument) for argument in arguments)
@@ -100,7 +102,7 @@ def parse(
             report(" ".join(_DECORATION.sub(" ", error).split()))
 
 
-def _expand_anchor_file(arguments: Sequence[str]) -> list[str]:
+def _expand_anchor_file(arguments: Sequence[str], *, counts_from_antennas: bool) -> list[str]:
     """Replace ``--anchors FILE.yaml`` by the options that it stands for. They come first, so that the user's win."""
     for k, argument in enumerate(arguments):
         option, has_value, value = argument.partition("=")
@@ -109,7 +111,8 @@ def _expand_anchor_file(arguments: Sequence[str]) -> list[str]:
         if option == "--anchors" and name.lower().endswith((".yaml", ".yml")):
             from dgorl.cli.anchor_file import read_anchor_options  # It loads PyYAML and msgspec, which is slow.
 
-            return [*read_anchor_options(Path(name)), *arguments[:k], *arguments[end:]]
+            options = read_anchor_options(Path(name), counts_from_antennas=counts_from_antennas)
+            return [*options, *arguments[:k], *arguments[end:]]
     return list(arguments)
 
 

@@ -111,7 +111,7 @@ def yaml_line(value: Any) -> str:
     return text.strip()[1:-1]
 
 
-_REMEDIES = {"'\\t'": "; indent with spaces, not tabs", "'`'": "; remove the Markdown code fence"}
+_REMEDIES = {"'\\t'": "; separate and indent with spaces, not tabs", "'`'": "; remove the Markdown code fence"}
 
 
 def plain_yaml(text: str) -> tuple[Any, yaml.Node | None]:

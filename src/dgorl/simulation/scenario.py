@@ -36,6 +36,7 @@ STATIONARY_SIGMA = (1e-3, 1e-3, 1e-3)
 """Standard deviation that the paper's odometry reports while a robot is stationary (m, m, rad)."""
 CELLS_PER_TERRAIN_LENGTH = 10
 """Elevation map cells per correlation length. Bilinear interpolation then errs by 0.2 % of the terrain's relief."""
+HIGHEST_ANCHOR_M = 100.0
 ROUTE_LENGTH_M = size_limits.Limit(1_000_000, "meters of route")
 RACK_BLOCKS = size_limits.Limit(2_500, "blocks between aisles")
 
@@ -305,7 +306,8 @@ class Scenario:
             _require(abs(yaw) <= 6.3, "the yaw in docks", "in radians, from -6.3 to 6.3", yaw)
         _require(self.speed >= 1e-3, "speed", "at least 0.001 m/s on a floor", self.speed)
         _require(self.robot_radius <= 100, "robot_radius", "at most 100 m", self.robot_radius)
-        _require(self.anchor_height <= 100, "anchor_height", "at most 100 m", self.anchor_height)
+        highest = f"at most {HIGHEST_ANCHOR_M:g} m"
+        _require(self.anchor_height <= HIGHEST_ANCHOR_M, "anchor_height", highest, self.anchor_height)
 
     def _check_size(self) -> None:
         """Refuse a scenario that would exhaust time or memory, before anything is allocated."""

@@ -58,6 +58,12 @@ def test_the_anchors_of_a_plan_are_read_from_its_file(tmp_path: Path, arguments:
         assert (options.anchors, options.anchor_height) == (((-1.5, 2.0), (3.0, -4.0)), height)
 
 
+def test_simulated_anchors_hang_above_the_antennas_of_their_file(tmp_path: Path) -> None:
+    file = tmp_path / "team.yaml"
+    file.write_text("antennas: {default: [0, 0, 0.5]}\nbeacons: {a1: [1, 2, 2.5]}")
+    assert scenario_of("--floor", "office", "--anchors", str(file)).anchor_height == 2.0
+
+
 @pytest.mark.parametrize(
     ("text", "error"),
     [
@@ -66,6 +72,9 @@ def test_the_anchors_of_a_plan_are_read_from_its_file(tmp_path: Path, arguments:
         ("[1, 2]", "no anchors"),
         ("beacons:\n  a1: [1, 2]\n  a2: null", ":3: .*`a2`"),
         ("beacons:\n  a1: [1, .nan]", ":2: .*`a1`"),
+        ("beacons:\n  a1: [1, 2]\n  a2: [3,5, 2]\n  a3: [1, 4]", ":3: .*`a2` has a height.*decimal points"),
+        ("beacons:\n  a1: [1, 2, 2]\n  a2: [3, 2, 2]\n  a3: [1, 4]", ":4: .*`a3` has no height"),
+        ("beacons:\n  a1: [1, 2, 250]", ":2: .*`a1` is 250.*meters"),
     ],
 )
 def test_a_faulty_file_of_anchors_is_refused(tmp_path: Path, text: str | None, error: str) -> None:

@@ -64,6 +64,13 @@ def check_anchors(site_map: OccupancyMap, positions: Sequence[tuple[float, float
             raise ConfigurationError(f"anchors: {site_map.describe_outside((x, y))}")
 
 
+def is_in_explored_space(site_map: OccupancyMap, position: tuple[float, float]) -> bool:
+    """Return whether an anchor hangs in free space, or on a wall beside it."""
+    steps = np.linspace(-MOUNT_M, MOUNT_M, 5)
+    offsets = np.stack(np.meshgrid(steps, steps), axis=-1).reshape(-1, 2)
+    return bool(site_map.are_free(offsets + np.array(position)).any())
+
+
 def _spread(planner: RoutePlanner, candidates: Array, count: int) -> Array:
     distances = np.hypot(*(candidates - planner.reachable.mean(axis=0)).T)
     chosen = np.empty((count, 2))

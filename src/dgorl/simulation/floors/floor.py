@@ -15,7 +15,7 @@ import numpy as np
 from dgorl.errors import ConfigurationError
 from dgorl.se2 import Array, wrap
 from dgorl.simulation.floors.anchor_plan import plan_anchors
-from dgorl.simulation.floors.anchors import check_anchors, spread_anchors
+from dgorl.simulation.floors.anchors import check_anchors, is_in_explored_space, spread_anchors
 from dgorl.simulation.floors.errands import Errand, drive_errands
 from dgorl.simulation.floors.files import read_floor
 from dgorl.simulation.floors.planner import MARGIN_M, RoutePlanner
@@ -83,7 +83,7 @@ class Floor:
         return poses
 
     def list_warnings(self) -> Iterator[str]:
-        """Yield a warning if the robots keep to a part of the floor, may have left the building, or lack padding."""
+        """Yield the doubts about the robots' space, their padding and the anchors' positions."""
         if self._planner.padding < self._wanted_padding:
             yield (
                 f"Warning: with its padding of {self._wanted_padding:g} m, Nav2 would not reach all docks and "
@@ -103,6 +103,11 @@ class Floor:
             yield (
                 "Warning: the robots' space is open to the map's border, so they may drive outside the building. "
                 "Give a dock or goals inside it, or paint its surroundings gray in a copy of the map."
+            )
+        for name in (name for name, at in self.anchors.items() if not is_in_explored_space(self.site_map, at)):
+            yield (
+                f"Warning: the anchor {name} lies in a wall or in unexplored space, whose obstacles the simulation "
+                "does not know. Check its position."
             )
 
     def _make_planner(self, padding: float) -> RoutePlanner:

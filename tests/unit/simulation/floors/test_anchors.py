@@ -10,7 +10,7 @@ from dgorl import Range, Scenario, simulate
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
 from dgorl.simulation.floors.anchor_plan import plan_anchors
-from dgorl.simulation.floors.anchors import spread_anchors
+from dgorl.simulation.floors.anchors import is_in_explored_space, spread_anchors
 from dgorl.simulation.floors.files import read_floor
 from dgorl.simulation.floors.floor import Floor
 from dgorl.simulation.floors.planner import RoutePlanner
@@ -105,3 +105,9 @@ def test_a_dock_outside_the_building_gets_a_warning(tmp_path):
     write_map(ring_of_corridors(is_closed=False), tmp_path)
     floor = Floor(replace(TEAM, floor=tmp_path / MAP_FILE, anchors=0, docks=[(20, 20)]))
     assert "may drive outside the building" in next(floor.list_warnings())
+
+
+def test_an_anchor_on_a_wall_is_in_explored_space_and_one_within_a_block_is_not():
+    site_map = map_of(*OUTER, (8, 3, 12, 7))
+    assert is_in_explored_space(site_map, (8.05, 5))
+    assert not is_in_explored_space(site_map, (10, 5))
