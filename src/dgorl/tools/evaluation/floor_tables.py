@@ -64,7 +64,8 @@ def tabulate_passages(floor: Floor) -> Table:
 def tabulate_anchors(anchors: Mapping[str, Sequence[float]]) -> Table:
     """Return the positions of anchors. One without a z hangs at the height of the robots' antennas."""
     rows = [[name, *(f"{value:.2f}" for value in [*at, 0.0][:3])] for name, at in anchors.items()]
-    return Table("anchors", "Anchors, the most useful first", ["anchor", "x [m]", "y [m]", "z [m]"], rows)
+    header = ["anchor", "x [m]", "y [m]", "z above antennas [m]"]
+    return Table("anchors", "Anchors, the most useful first", header, rows)
 
 
 def _title(subject: str, floor: Floor, count: int) -> str:

@@ -19,10 +19,9 @@ def describe_plan(plan: Plan) -> Iterator[str]:
         yield f"Do not rely on this: {plan.doubt}, so simulate more --minutes."
     elif not plan.recommendation.is_stable:
         yield "The comparison is close, so another seed may choose a neighboring setup. More --rounds may settle it."
-    if plan.recommended_anchors:
-        yield f"Recommendation: buy {plan.recommended_anchors} anchors."
-    else:
-        yield "Recommendation: buy no anchors, and give one robot a lidar."
+    purchase = f"{plan.recommended_anchors} anchors" if plan.recommended_anchors else "no anchors, but one lidar"
+    condition = "" if plan.doubt is None else ", if a longer plan confirms it"
+    yield f"Recommendation: buy {purchase}{condition}."
 
 
 def tabulate_plan(plan: Plan) -> list[Table]:

@@ -39,15 +39,19 @@ PANEL_INCHES = (6.2, 6.0)
 """The same for each of several setups, which stand in two columns."""
 LEAST_WIDTH_INCHES = 6.5
 """The legend and the titles need this much."""
+_LABEL_BOX = {"boxstyle": "round,pad=0.15", "fc": "white", "ec": "none", "alpha": 0.85}
 
 
 def plot_floors(
-    floors: Sequence[FloorAssessment], path: Path, beacons: Mapping[str, Sequence[float] | None], listed: int = 0
+    floors: Sequence[FloorAssessment],
+    path: Path,
+    beacons: Mapping[str, Sequence[float] | None],
+    recommended: int | None = None,
 ) -> None:
     """Write a PNG file with a panel for each assessment of one map. Raises MissingExtraError.
 
     A simulated drive shows its own anchors instead of the ``beacons``. The passages of the assessment with the index
-    ``listed`` have the numbers of their table.
+    ``recommended``, or else of the first, have the numbers of their table.
     """
     surveyed = np.array([position[:2] for position in beacons.values() if position is not None]).reshape(-1, 2)
     anchors = [surveyed if floor.driving is None else floor.driving.anchors for floor in floors]
@@ -65,11 +69,13 @@ def plot_floors(
             axes = figure.add_subplot(rows, columns, number)
             _draw_cells(axes, floor, cells, paint_levels(floor, cells == FREE, factor), factor)
             _draw_marks(axes, floor, own_anchors)
-            if floor is floors[listed]:
+            if floor is floors[recommended or 0]:
                 _number_passages(axes, floor)
             axes.set(aspect="equal", xlim=(low[0], high[0]), ylim=(low[1], high[1]), xlabel="x [m]", ylabel="y [m]")
             axes.grid(visible=False)
             axes.set_title(_title(floor))
+            if number - 1 == recommended:
+                axes.text(0.02, 0.97, "Recommended", transform=axes.transAxes, va="top", weight="bold", bbox=_LABEL_BOX)
         figure.legend(handles=_list_legend(figure.axes), loc="outside lower center", ncols=6, columnspacing=1.2)
 
 
@@ -168,18 +174,17 @@ def _draw_marks(axes: Axes, floor: FloorAssessment, anchors: Array) -> None:
     if floor.driving is None:
         return
     for number, position in enumerate(anchors.tolist(), 1):
-        axes.annotate(f"a{number}", position, (5, -9), textcoords="offset points", color="#00694D", size="small")
+        axes.annotate(f"a{number}", position, (6, -11), textcoords="offset points", size="small", bbox=_LABEL_BOX)
     for x, y, heading in floor.driving.docks.tolist():
         axes.plot(x, y, ls="", marker=arrowhead(heading), ms=11, color=DOCK_COLOR, mec="white", mew=0.6, label="dock")
     if touched := [(each.x, each.y) for each in floor.driving.contacts]:
         style: dict[str, Any] = {"ms": 9, "color": CONTACT_COLOR, "mec": "white", "mew": 0.7}
-        axes.plot(*np.transpose(touched), "X", label="wall contact", **style)
+        axes.plot(*np.transpose(touched), "X", label="wall contact", zorder=4, **style)
 
 
 def _number_passages(axes: Axes, floor: FloorAssessment) -> None:
-    box = {"boxstyle": "round,pad=0.15", "fc": "white", "ec": "none", "alpha": 0.85}
     for number, each in enumerate(floor.passages[:LISTED_PLACES], 1):
-        axes.annotate(str(number), (each.x, each.y), (7, 6), textcoords="offset points", weight="bold", bbox=box)
+        axes.annotate(str(number), (each.x, each.y), (7, 6), textcoords="offset points", weight="bold", bbox=_LABEL_BOX)
 
 
 def _list_legend(panels: Sequence[Axes]) -> list[Any]:
