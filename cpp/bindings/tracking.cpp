@@ -264,10 +264,10 @@ nb::list noise_of(const Run& run) {
   nb::list out;
   for (std::size_t k = 0; k < mixture.model->sources.size(); ++k) {
     const SourceBelief& belief = mixture.best().sources[k];
-    out.append(nb::make_tuple(
-        white_noise(*mixture.model, mixture.best(), k), slow_variance(*mixture.model, mixture.best(), k),
-        belief.count > 0.0 ? belief.variances / belief.count : 0.0,
-        white_evidence(*mixture.model, mixture.best(), k).count, mean_clutter_variance(mixture, k)));
+    const SingleNoise single = single_noise(*mixture.model, mixture.best(), k);
+    out.append(nb::make_tuple(single.white, slow_variance(*mixture.model, mixture.best(), k),
+                              belief.count > 0.0 ? belief.variances / belief.count : 0.0, single.samples,
+                              mean_clutter_variance(mixture, k)));
   }
   return out;
 }

@@ -18,6 +18,9 @@ constexpr double kFirstChanges = 0.5;
 constexpr double kLongestCounted = 5.0;  // Of a longer gap [s], only this much counts toward these rates.
 // A lasting error without a state of its own counts as white noise that at most this many measurements share.
 constexpr double kLongestRun = 20.0;
+// Errors of the odometry and changes of obstacles add to the scatter within a median. So only one of this
+// many times the guessed variance raises the white noise of the medians.
+constexpr double kTellingScatter = 2.0;
 constexpr double kSettling = 0.5;  // A robot comes to rest within this time [s] after its odometry does.
 
 double log_cauchy(double x, double scale) { return -std::log(kPi * scale * (1.0 + square(x / scale))); }
@@ -653,23 +656,22 @@ void apply(const Mixture& mixture, Hypothesis& h, const double* gain, double inn
   h.gaussian.undo_update(part.data(), innovation, variance);
 }
 
-// Successive ranges can share their noise, so a median can be noisier than their scatter suggests, but never
-// less noisy.
-const Learned& white_evidence(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
-  const SourceBelief& belief = h.sources[number];
-  const auto estimate = [&](const Learned& each) {
-    return each.variance(model.sources[number].white, model.statistics.white_noise_samples);
-  };
-  const bool scatters_more =
-      belief.scatter.count > 0.0 && estimate(belief.scatter) > estimate(belief.white[0]);
-  return scatters_more ? belief.scatter : belief.white[0];
-}
-
 double white_noise(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
   const SourceModel& source = model.sources[number];
-  return std::max(
-      white_evidence(model, h, number).variance(source.white, model.statistics.white_noise_samples),
-      source.least_white);
+  const SourceBelief& belief = h.sources[number];
+  const double worth = model.statistics.white_noise_samples;
+  const double scatter = belief.scatter.variance(source.white, worth);
+  const double least = scatter > kTellingScatter * source.white ? scatter : source.least_white;
+  return std::max(belief.white[0].variance(source.white, worth), least);
+}
+
+SingleNoise single_noise(const TrackerModel& model, const Hypothesis& h, std::size_t number) {
+  const SourceBelief& belief = h.sources[number];
+  const double white = white_noise(model, h, number);
+  const double scatter =
+      belief.scatter.variance(model.sources[number].white, model.statistics.white_noise_samples);
+  if (belief.scatter.count > 0.0 && scatter >= white) return {scatter, belief.scatter.count};
+  return {white, belief.white[0].count};
 }
 
 double slow_variance(const TrackerModel& model, const Hypothesis& h, std::size_t number) {

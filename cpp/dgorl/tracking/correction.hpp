@@ -47,11 +47,15 @@ void apply(const Mixture& mixture, Hypothesis& hypothesis, const double* gain, d
 // Lets the statistics of the noise fade for some seconds, because floors, loads and surroundings change.
 void fade_statistics(Mixture& mixture, double seconds);
 
-// Returns the samples on which a hypothesis's white noise of clear links rests.
-const Learned& white_evidence(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
-
 // A hypothesis's estimates for one source. The first is a factor on a measurement's own variance.
 double white_noise(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
 double slow_variance(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
+
+// The white noise of single measurements, with the effective number of samples behind it. It is at least
+// their scatter, and more if they share their noise.
+struct SingleNoise {
+  double white, samples;
+};
+SingleNoise single_noise(const TrackerModel& model, const Hypothesis& hypothesis, std::size_t source);
 
 }  // namespace dgorl
