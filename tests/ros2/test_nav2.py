@@ -31,6 +31,9 @@ WRONG_CLICK = np.array([0.0, 0.0, 1.5])
 HARMLESS_SPEED_M_S = 0.15
 OPERATOR_DELAY_S = 10.0
 """The time until an operator notices an accident."""
+VALIDATION_S = 15.0
+"""By this time, the ranges have validated a clicked pose. Before that, the next click replaces it, so that an operator
+can correct a mistake. The count of goals does not ensure this time, because the peers reach goals during an outage."""
 
 
 def reach(shift: Shift, goals: int) -> None:
@@ -107,6 +110,7 @@ def click_carelessly(shift: Shift, robot: Robot) -> None:
 
 def click_wrongly(shift: Shift, robot: Robot) -> None:
     """Give a driving robot a wrong heading, with which it would soon hit a wall."""
+    shift.run(VALIDATION_S)
     wait_for_speed(shift, robot)
     robot.console.click(robot.drivers.truth + WRONG_CLICK)
     driven = measure_travel(shift, robot, OPERATOR_DELAY_S)

@@ -31,6 +31,18 @@ def test_the_white_noise_is_found_whatever_the_ranges_state(times, period):
 
 
 @pytest.mark.long
+def test_a_fast_radio_that_understates_its_noise_gives_the_same_covariance():
+    log = simulate(replace(TEAM, period=0.1, steps=400, range_sigma=0.5))
+    sigmas = []
+    for times in (1.0, 10.0):
+        localizer = Localizer("r1", log.settings({}))
+        for m in (*known_starts(log), *log.measurements):
+            localizer.add(replace(m, sigma=m.sigma / times) if isinstance(m, Range) else m)
+        sigmas.append([np.sqrt(np.trace(peer.covariance[:2, :2])) for peer in localizer.update(39.0).peers.values()])
+    assert sigmas[1] == pytest.approx(sigmas[0], rel=0.25)
+
+
+@pytest.mark.long
 def test_a_slow_error_is_told_from_white_noise():
     clean, slow = (range_noise(simulate(replace(TEAM, range_slow_sigma=sigma))) for sigma in (0.0, 0.15))
     assert np.sqrt(clean.slow) < 0.07  # This is the first guess. How far one log lowers it depends on its seed.
