@@ -11,6 +11,9 @@ namespace {
 // A hypothesis with different poses is preferred by this many nats per unit of log(1 + squared distance).
 constexpr double kVariety = 2.0;
 constexpr double kNegligibleShare = 1e-5;
+// Weights and distances within this tolerance are equal, as are those of the two sides of a split. Their
+// order then decides, because rounding errors differ between processors.
+constexpr double kTie = 1e-7;
 
 // Returns whether two hypotheses block the same links, with NLOS biases within 2 sigma, and have their
 // calibration within 1 sigma.
@@ -38,7 +41,9 @@ void absorb(Hypothesis& likelier, const Hypothesis& other, int poses) {
 }
 
 void sort_by_weight(std::vector<Hypothesis>& hypotheses) {
-  const auto is_likelier = [](const Hypothesis& a, const Hypothesis& b) { return a.weight > b.weight; };
+  const auto is_likelier = [](const Hypothesis& a, const Hypothesis& b) {
+    return a.weight > b.weight + kTie;
+  };
   // Few hypotheses change their rank at once, so an insertion sort moves the fewest.
   for (auto h = hypotheses.begin() + 1; h < hypotheses.end(); ++h) {
     if (!is_likelier(*h, h[-1])) continue;
@@ -73,7 +78,8 @@ std::vector<Neighbor> merge(Mixture& mixture) {
     const auto takes = [&](Hypothesis& likelier) {
       if (!(likelier.choices == h.choices)) return false;
       const double distance = mixture.pose_distance(likelier, h);
-      if (distance < nearest.distance) nearest = {distance, static_cast<std::size_t>(&likelier - all.data())};
+      if (distance < nearest.distance - kTie)
+        nearest = {distance, static_cast<std::size_t>(&likelier - all.data())};
       if (distance >= 1.0) return false;
       if (!share_the_rest(mixture, likelier, h)) return h.weight < likelier.weight - kPruningAlike;
       absorb(likelier, h, mixture.poses());
@@ -102,7 +108,8 @@ void truncate(Mixture& mixture, const std::vector<Neighbor>& neighbors) {
     const bool is_of_robot = all[k].choices.odd.any() && all[k].choices.has_wheels_of(all.front().choices);
     const bool is_trial = is_of_robot && k > 0 && neighbors[k].distance == kDistinct;
     const double distance = is_trial ? mixture.pose_distance(all.front(), all[k]) : neighbors[k].distance;
-    ranks.emplace_back(-all[k].weight - kVariety * std::log1p(distance), k);
+    const double rank = -all[k].weight - kVariety * std::log1p(distance);
+    ranks.emplace_back(std::round(rank / kTie), k);
   }
   const auto first_dropped = ranks.begin() + static_cast<std::ptrdiff_t>(budget);
   std::nth_element(ranks.begin(), first_dropped, ranks.end());
