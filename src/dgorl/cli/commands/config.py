@@ -24,9 +24,10 @@ LINE_WIDTH = 100
 HEADER = """\
 ## DGORL configuration. Use it with `dgorl run LOG --config FILE`.
 ##
-## Each setting is shown with its default. To set it, remove the "# " before it. Leave the others
-## commented out: a setting in this file overrides the log's own value, and DGORL treats it as a
-## known property of your sensors even if it equals the default."""
+## Each setting is shown with its default, unless its description says what holds without it.
+## To set it, remove the "# " before it. Leave the others commented out: a setting in this file
+## overrides the log's own value, and DGORL treats it as a known property of your sensors even if
+## it equals the default."""
 
 
 @dataclass(frozen=True)
