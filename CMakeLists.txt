@@ -20,7 +20,7 @@ set(CMAKE_JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
 
 # SKBUILD_SABI_COMPONENT is set when a stable-ABI wheel is requested (wheel.py-api), and is empty otherwise.
-find_package(Python 3.10 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
+find_package(Python 3.14 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
 find_package(nanobind CONFIG REQUIRED)
 
 # Eigen comes from the Python package cmeel-eigen, which installs it under <prefix>/cmeel.prefix. In pip's

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     container:
       # Debian 12 has the compiler of the recorded instruction counts, and a Chromium that is not a snap.
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       # Tests need an init process that reaps orphans. Chromium and DDS need more shared memory than the default.
       options: --init --shm-size=2g
     steps:

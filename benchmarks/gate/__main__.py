@@ -6,14 +6,10 @@ import argparse
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from itertools import groupby
 from pathlib import Path
 
 import numpy as np
-from rich.console import Console
-from rich.progress import track
-from threadpoolctl import threadpool_limits
 
 from benchmarks.gate.comparison import (
     FIGURES,
@@ -25,15 +21,14 @@ from benchmarks.gate.comparison import (
     score_changes,
 )
 from benchmarks.gate.recorded import FAMILY, RECORDED, find_recorded, load_team
-from benchmarks.gate.results import STORED, Result, measure, read, write
+from benchmarks.gate.results import STORED, Result, read, write
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN, GateTeam, draw_round
+from benchmarks.gate.workers import measure_all
 from benchmarks.tables import number
 from dgorl import DgorlError
-from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.logs.writer import write_folder
 
 SHOWN_TEAMS = 10
-PLACEBO_FACTOR = 1.1
 LEAST_TEAMS = 8
 """With fewer teams, the permutation test can find no loss significant."""
 
@@ -84,12 +79,12 @@ def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool, has_
     stored = {} if renews and not path.exists() else read(path)
     if not renews and (new := [team.name for team in teams if team.name not in stored]):
         raise DgorlError(f"{path} has no result of the team {new[0]}. Run `make gate-renew` before your change.")
-    results = _measure_all(teams, jobs, is_placebo=False)
+    results = measure_all(teams, jobs, is_placebo=False)
     compared = {name: result for name, result in results.items() if name in stored}
     losses = report(stored, compared) if compared else []
     scores = {"stored → present": score_changes(stored, compared)}
     if has_placebo:
-        scores["present → placebo"] = score_changes(results, _measure_all(teams, jobs, is_placebo=True))
+        scores["present → placebo"] = score_changes(results, measure_all(teams, jobs, is_placebo=True))
     _report_scores(scores)
     if renews:
         write(path, _sort_by_round(stored | results))
@@ -99,21 +94,6 @@ def _run(teams: Sequence[GateTeam], path: Path, jobs: int, *, renews: bool, has_
     if len(teams) < LEAST_TEAMS:
         print(f"Fewer than {LEAST_TEAMS} simulated teams can never fail it, so read their figures.")
     return int(bool(losses))
-
-
-def _measure_all(teams: Sequence[GateTeam], jobs: int, *, is_placebo: bool) -> dict[str, Result]:
-    with ProcessPoolExecutor(jobs, initializer=_prepare_worker, initargs=(is_placebo,)) as pool:
-        title = "Replaying the placebo" if is_placebo else "Replaying"
-        found = track(pool.map(measure, teams), title, len(teams), console=Console(stderr=True), transient=True)
-        return dict(zip((team.name for team in teams), found, strict=True))
-
-
-def _prepare_worker(is_placebo: bool) -> None:
-    """Limit a worker to one thread. For the placebo, change a minor constant that affects every track."""
-    threadpool_limits(1)
-    if is_placebo:
-        statistics = STATISTICS.filter
-        object.__setattr__(statistics, "white_noise_samples", PLACEBO_FACTOR * statistics.white_noise_samples)
 
 
 def _sort_by_round(results: Results) -> dict[str, Result]:

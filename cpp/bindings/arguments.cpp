@@ -4,10 +4,8 @@
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstring>
 #include <memory>
-#include <thread>
 
 namespace dgorl::bindings {
 namespace {
@@ -189,16 +187,6 @@ nb::object name_of(const std::string& bytes) {
       PyUnicode_DecodeUTF8(bytes.data(), static_cast<nb::ssize_t>(bytes.size()), "surrogatepass");
   if (name == nullptr) throw nb::python_error();
   return nb::steal(name);
-}
-
-GilRelease::~GilRelease() {
-  try {
-    PyEval_RestoreThread(state_);
-  } catch (...) {
-    // An exiting interpreter ends a daemon thread here by unwinding its stack, which would release Python
-    // objects without the GIL. The thread waits for the end of the process instead, as in Python 3.14.
-    for (;;) std::this_thread::sleep_for(std::chrono::hours(1));
-  }
 }
 
 }  // namespace dgorl::bindings

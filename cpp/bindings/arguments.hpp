@@ -96,24 +96,11 @@ nb::object to_numpy(const std::vector<std::array<double, Columns>>& rows) {
 std::string bytes_of(nb::handle name);
 nb::object name_of(const std::string& bytes);
 
-// Lets other Python threads run while it exists. Use it instead of nanobind's guard, which aborts the process
-// if the interpreter has begun to exit meanwhile.
-class GilRelease {
- public:
-  GilRelease() : state_(PyEval_SaveThread()) {}
-  GilRelease(const GilRelease&) = delete;
-  GilRelease& operator=(const GilRelease&) = delete;
-  ~GilRelease();
-
- private:
-  PyThreadState* state_;
-};
-
 // Returns the result of a long computation, during which other Python threads may run. They must not change
 // its inputs, which the lock of a team ensures.
 template <class Work>
 auto without_gil(const Work& work) {
-  const GilRelease unlocked;
+  const nb::gil_scoped_release unlocked;
   return work();
 }
 

@@ -50,7 +50,7 @@ nb::tuple optimize_border(Border& border, nb::handle initial, nb::handle start, 
   const Batch batch(border, initial, start);
   std::vector<double> poses, values, costs;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     for (std::size_t b = 0; b < batch.size(); ++b) {
       std::vector<Pose> x = batch.poses(b);
       const Vector first = batch.values(b);
@@ -74,7 +74,7 @@ nb::tuple border_evidence(Border& border, nb::handle poses, nb::handle values, n
   const RowArgument<3> pi("information", information, static_cast<nb::ssize_t>(weak.size()));
   std::vector<double> determinants, covariances, considered;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     for (std::size_t b = 0; b < batch.size(); ++b) {
       border.set(batch.values(b));
       const Evidence found = evidence(border.graph(), batch.poses(b).data(), selected, weak, pi, &border);

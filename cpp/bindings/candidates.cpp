@@ -53,7 +53,7 @@ nb::tuple candidates_of(const Graph& graph, const Graph& inflated, nb::handle ri
   std::vector<double> poses, covariance;
   Candidates found;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     std::vector<Pose> starts;
     for (Eigen::Index k = 0; k < guess_rows.rows(); ++k) starts.emplace_back(guess_rows.data() + 3 * k);
     found = find_candidates(graph, inflated, rings_of(ring_rows), annuli_of(annulus_rows), starts,

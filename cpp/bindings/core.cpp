@@ -46,7 +46,7 @@ Solution optimize(const Graph& graph, nb::handle initial, int max_iterations, do
   std::vector<std::int64_t> iterations;
   std::vector<std::string> reason;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     Optimizer optimizer(graph);
     poses.reserve(3 * n * batch);
     for (std::size_t b = 0; b < batch; ++b) {
@@ -72,7 +72,7 @@ Solution solve(const Graph& graph, nb::handle initial, nb::handle select, int ma
   Result result;
   Matrix covariance;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     Optimizer optimizer(graph);
     std::vector<Pose> x = graph.poses(start, "initial");
     result = optimizer.run(x, options);
@@ -142,7 +142,7 @@ nb::tuple evidence_of(const Graph& graph, nb::handle poses, nb::handle select, n
   const std::size_t batch = starts.extent(0), m = 3 * selected.size();
   std::vector<double> determinants, covariances;
   {
-    const GilRelease unlocked;
+    const nb::gil_scoped_release unlocked;
     for (std::size_t b = 0; b < batch; ++b) {
       const Evidence found = evidence(graph, start(graph, starts, b, "poses").data(), selected, weak, pi);
       determinants.push_back(found.log_determinant);

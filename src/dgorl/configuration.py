@@ -4,7 +4,6 @@ A log's own settings override the defaults, a YAML file overrides those, and fla
 fields are what ``dgorl config`` prints.
 """
 
-# Annotations are not postponed here, because `get_type_hints` of Python 3.10 rejects `InitVar` and `KW_ONLY` as text.
 import dataclasses
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import KW_ONLY, InitVar, dataclass, field

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-
-from dgorl.runtime.backports import StrEnum
+from enum import StrEnum
 
 
 class StopReason(StrEnum):

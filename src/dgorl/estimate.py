@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
+from enum import StrEnum
 from functools import partial
 from math import inf, isfinite
 from types import MappingProxyType
@@ -13,7 +14,6 @@ import numpy as np
 
 from dgorl.drive_permit import Permit
 from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
-from dgorl.runtime.backports import StrEnum
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array

@@ -7,10 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import auto
+from enum import StrEnum, auto
 from typing import Any
-
-from dgorl.runtime.backports import StrEnum
 
 
 class Code(StrEnum):

@@ -14,7 +14,6 @@ from math import nan
 from typing import Literal
 
 from dgorl.logs.columns import Units, normalized
-from dgorl.runtime.backports import parse_iso_datetime
 
 _MISSING = frozenset(
     {
@@ -120,7 +119,7 @@ def parse_date(cell: str) -> tuple[float, DateKind]:
     try:
         if found := _LOCAL_DATE.fullmatch(text):
             return _local_date(found), "local"
-        moment = parse_iso_datetime(text)
+        moment = datetime.fromisoformat(text)
         if moment.tzinfo:
             return moment.timestamp(), "zoned"
         return moment.replace(tzinfo=timezone.utc).timestamp(), "local"

@@ -256,16 +256,11 @@ class _Header:
     matches: dict[Column, Match]
 
 
-def _replace_nul(line: str) -> str:
-    """Return a line with a visible symbol for each NUL, which the csv module of Python 3.10 refuses."""
-    return line.replace("\0", "\N{SYMBOL FOR NULL}")
-
-
 def _split(line: str, separator: str) -> list[str]:
     if separator == " ":
         line = " ".join(line.split())
     try:
-        return next(csv.reader([_replace_nul(line).rstrip("\n")], delimiter=separator, skipinitialspace=True), [])
+        return next(csv.reader([line.rstrip("\n")], delimiter=separator, skipinitialspace=True), [])
     except csv.Error:
         return []
 
@@ -406,8 +401,7 @@ class _Reader:
 
     def _read_rows(self, lines: Iterator[str], first: int, size: int) -> int:
         """Read ``size`` lines one by one, or more if a quoted field continues, and return how many were read."""
-        prepared = map(_replace_nul, self._prepared(lines))
-        records = csv.reader(prepared, delimiter=self._separator, skipinitialspace=True, strict=True)
+        records = csv.reader(self._prepared(lines), delimiter=self._separator, skipinitialspace=True, strict=True)
         line = first
         try:
             for fields in records:

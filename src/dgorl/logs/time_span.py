@@ -5,14 +5,13 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
+from datetime import datetime, time, timedelta
 from math import inf, isfinite
 
 from dgorl.errors import ConfigurationError
 from dgorl.io.dates import UNIX_TIMES, date_suffix, format_date, local_time
 from dgorl.logs.log import Live, Log
 from dgorl.measurements import known_at
-from dgorl.runtime.backports import parse_iso_datetime, parse_iso_time
 from dgorl.sensing.measurement_arrays import known_times
 
 TOLERANCE_S = 1e-6
@@ -74,7 +73,7 @@ def _parse_time(flag: str, text: str, whole: TimeSpan) -> float:
 def _read_clock_time(text: str, whole: TimeSpan) -> set[float]:
     """Return the Unix times around a log that a text can mean, or none if the log has another clock."""
     text = re.sub(r"^(?=\d:)", "0", text)
-    given = parse_iso_time(text) if text[2:3] == ":" else parse_iso_datetime(text)
+    given = time.fromisoformat(text) if text[2:3] == ":" else datetime.fromisoformat(text)
     first = local_time(whole.start)
     last = local_time(whole.end)
     if first is None or last is None:

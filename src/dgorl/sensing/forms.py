@@ -9,14 +9,13 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import Enum, StrEnum
 from math import inf
 from statistics import median
 from typing import NamedTuple
 
 from dgorl import se2
 from dgorl.findings import Code
-from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK
 

@@ -9,11 +9,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 from math import dist, inf
 from typing import NamedTuple
-
-from dgorl.runtime.backports import StrEnum
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import time
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Any
+from typing import Any, TextIO
 
 from dgorl.io.text import printable
 from dgorl.sensing.faults import FaultKind, SensorFault
@@ -90,7 +90,7 @@ class JsonLines(logging.Formatter):
         return printable(json.dumps(fields, ensure_ascii=False, separators=(",", ":"), default=str))
 
 
-class RateLimitedHandler(logging.StreamHandler):  # type: ignore[type-arg]  # It is not generic in Python 3.10.
+class RateLimitedHandler(logging.StreamHandler[TextIO]):
     """Writes the first warning or error of each kind, and then one count per minute.
 
     Records are of the same kind if their message, level and optional ``kind`` attribute are equal.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from enum import StrEnum
 from math import inf
 
 import numpy as np
@@ -21,7 +22,6 @@ from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import Report, describe_lateness
 from dgorl.logs.bags.mapping import AMCL_TOPIC
 from dgorl.measurements import WORLD
-from dgorl.runtime.backports import StrEnum
 from dgorl.se2 import Array
 
 LONGEST_INTERVAL_S = 0.1

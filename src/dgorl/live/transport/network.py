@@ -12,6 +12,7 @@ import struct
 import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, fields
+from enum import StrEnum
 from importlib import import_module
 from pathlib import Path
 from types import MappingProxyType
@@ -21,7 +22,6 @@ from dgorl.errors import ConfigurationError
 from dgorl.io.setting_types import coerced
 from dgorl.io.text import nearest
 from dgorl.live.transport.transport import NetworkTransport
-from dgorl.runtime.backports import StrEnum
 
 MODES = ("peer", "client")
 ZENOH = "dgorl.live.transport.zenoh:ZenohTransport"

@@ -13,7 +13,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from dgorl.errors import DgorlError, LogError, MissingExtraError, pip_install
+from dgorl.errors import DgorlError, LogError, MissingExtraError
 from dgorl.io.input_files import read_text
 from dgorl.io.output_files import reporting_write_errors
 from dgorl.logs.bags.message_types import EXPORT_TOPIC
@@ -78,7 +78,7 @@ def reporting_damage(path: Path) -> Iterator[None]:
     except (DgorlError, MemoryError):
         raise
     except ImportError as error:
-        remedy = pip_install("rosbags>=0.11.7")
+        remedy = "use a build of Python that has it"
         raise MissingExtraError(f"{path}: its compression needs the module {error.name}: {remedy}") from error
     except OSError as error:
         raise LogError(path, None, f"cannot be read as a ROS bag: {error.strerror or error}") from error

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from enum import StrEnum
 from math import hypot, inf, radians
 from statistics import fmean
 from typing import Any
@@ -16,7 +17,6 @@ from dgorl.logs.bags.gravity import GravityFinder
 from dgorl.logs.bags.mapping import ImuSource
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.measurements import YawRate
-from dgorl.runtime.backports import StrEnum
 from dgorl.sensing.lifts import Sway, SwayMeter
 from dgorl.sensing.steps import Period
 

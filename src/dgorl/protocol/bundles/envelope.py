@@ -8,13 +8,13 @@ begin with an array of at most 15 items whose first is a number below 128, so th
 from __future__ import annotations
 
 from collections import Counter, deque
+from enum import StrEnum
 from typing import NamedTuple, TypeVar
 
 import msgspec
 
 from dgorl.errors import DgorlError
 from dgorl.protocol.bundles.keys import Roster, Signer
-from dgorl.runtime.backports import StrEnum
 
 VERSION = 1
 """The format version of messages, and of bundles that need no later one."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from enum import StrEnum
 from itertools import islice
 from math import ceil, floor
 from typing import Any
@@ -12,7 +13,6 @@ from dgorl.configuration import Configuration
 from dgorl.logs.log import Log
 from dgorl.measurements import known_at
 from dgorl.replay import for_checks, replay
-from dgorl.runtime.backports import StrEnum
 from dgorl.tools.evaluation.metrics import figures
 from dgorl.tools.evaluation.records import collect
 

@@ -49,9 +49,8 @@ def test_a_missing_module_is_not_called_damage(
 ) -> None:
     bag = write(tmp_path / "bag", team.odometry(["a"]), bag_format)
     assert len(formats.read(bag).measurements) == team.COUNT - 1
-    for module in ("backports.zstd", "compression.zstd"):
-        monkeypatch.setitem(sys.modules, module, None)
-    with pytest.raises(MissingExtraError, match=r"needs the module .*zstd.*rosbags>=0.11.7"):
+    monkeypatch.setitem(sys.modules, "compression.zstd", None)
+    with pytest.raises(MissingExtraError, match=r"needs the module .*zstd.*a build of Python that has it"):
         formats.read(bag)
 
 

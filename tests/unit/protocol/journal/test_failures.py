@@ -26,8 +26,7 @@ def provoke(failure: Failure | None, path: Path) -> None:
 
 
 @pytest.mark.parametrize("failure", [Failure.BUSY, Failure.CANTOPEN, Failure.FULL, Failure.READONLY, None])
-def test_an_error_is_recognized_with_and_without_its_code(tmp_path: Path, failure: Failure | None) -> None:
+def test_an_error_is_recognized_by_its_code(tmp_path: Path, failure: Failure | None) -> None:
     with pytest.raises(sqlite3.Error) as raised:
         provoke(failure, tmp_path / "database")
     assert classify_failure(raised.value) is failure
-    assert classify_failure(sqlite3.OperationalError(str(raised.value))) is failure

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
@@ -139,8 +138,8 @@ def _written_size(file: BinaryIO, size: int) -> int:
 
 
 def zstd() -> ModuleType:
-    """Return the Zstandard module, which ``rosbags`` installs on Python versions that lack it."""
-    return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
+    """Return the Zstandard module, which some builds of Python lack."""
+    return import_module("compression.zstd")
 
 
 def decompress(data: bytes, method: str) -> bytes:
