@@ -1,7 +1,5 @@
 """Measures active localization in a closed loop: the time until a team is first located, and how a formation holds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from math import floor, inf, nan

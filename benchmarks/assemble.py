@@ -4,8 +4,6 @@ Each robot of a team replays another segment of the recordings, which is moved r
 the true distance plus the recorded error of a real radio.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator, Sequence

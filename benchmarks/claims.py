@@ -1,7 +1,5 @@
 """The figures that the paper reports, beside those that DGORL reaches in the paper's scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """One team that works for a whole day, to show whether integrity, CPU time or memory age."""
 
-from __future__ import annotations
-
 import pickle
 import sys
 import time

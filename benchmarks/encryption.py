@@ -1,7 +1,5 @@
 """The CPU time, memory and traffic of real agent processes on Linux, with and without encryption."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The tracker's poses beside the optimum of the graph (``optimize: every_update``), with UWB ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A team in which one robot is kidnapped or develops a sensor fault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from math import inf

@@ -4,8 +4,6 @@ One evaluation on all logs takes minutes, and its loss is rough. So each run cha
 team. A quadratic response surface is fitted to these runs (Box and Wilson, JRSS B 1951), and then minimized.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import os

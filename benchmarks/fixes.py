@@ -1,7 +1,5 @@
 """Shifts in which some robots know where they are on the site."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """What it costs to try a team on a large floor, and to plan its anchors."""
 
-from __future__ import annotations
-
 import io
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What a site map gains on a floor, if it is right, incomplete, or irrelevant to the radios."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Measures the guard in the formation example, and the time that the guard and the client take from a control loop."""
 
-from __future__ import annotations
-
 import json
 import time
 from cmath import rect

@@ -1,7 +1,5 @@
 """Robots that steer by their estimates through random accidents, and how often they drive wrongly or into a peer."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Drones that count their heights from different levels, with and without estimated height offsets."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from benchmarks.options import Options

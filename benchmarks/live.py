@@ -1,7 +1,5 @@
 """Latency, CPU time and memory of a live agent."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

@@ -4,8 +4,6 @@
 exchange one :class:`Poll` and one :class:`Answer` per step through stdin and stdout.
 """
 
-from __future__ import annotations
-
 import pickle
 import sys
 import time

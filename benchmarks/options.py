@@ -1,7 +1,5 @@
 """The options and seeds that all sections of the results share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from math import inf
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The paper's scenario, compared with the Cramér–Rao bound and with the baselines."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Whether ``dgorl plan`` gives one answer for several seeds, and whether its figure foretells wall contacts."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

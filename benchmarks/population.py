@@ -1,11 +1,9 @@
 """A population of random teams whose sensors are sound. It shows the failures that are too rare for fixed scenarios."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import ceil, sqrt
-from typing import TypeVar, get_args
+from typing import get_args
 
 import numpy as np
 
@@ -18,8 +16,6 @@ from dgorl.simulation.scenario import Route
 from dgorl.simulation.world import Trajectories, move
 from dgorl.tools.evaluation.metrics import is_wrong
 from dgorl.tools.evaluation.records import PairRecord
-
-T = TypeVar("T")
 
 DURATION_S = 120.0
 MISLED_S = 2.0
@@ -78,7 +74,7 @@ def draw_team(team_number: int) -> Team:
     """Return the team with this number. It depends on nothing else."""
     random = np.random.default_rng([team_number, *b"population"])
 
-    def choose(choices: Sequence[T]) -> T:
+    def choose[T](choices: Sequence[T]) -> T:
         return choices[random.integers(len(choices))]
 
     def log_uniform(low: float, high: float) -> float:

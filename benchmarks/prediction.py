@@ -1,7 +1,5 @@
 """How long a control loop is held up while another thread updates the estimate."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext

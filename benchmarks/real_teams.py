@@ -1,7 +1,5 @@
 """Teams that replay the public recordings of ``make data``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Recordings of real robots and radios, replayed with the default configuration."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import dgorl

@@ -1,7 +1,5 @@
 """Random teams against their own variants: a symmetry must change nothing, and true information must do no harm."""
 
-from __future__ import annotations
-
 from tests.support.relations.comparison import VARIANTS, compare
 from tests.support.relations.teams import SECONDS, draw_team
 

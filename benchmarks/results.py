@@ -4,8 +4,6 @@ Each section is saved as soon as it is finished. Sections that are not measured 
 The README's table is then renewed from docs/results.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import platform

@@ -1,7 +1,5 @@
 """The scores of accuracy and consistency that all benchmarks share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf, nan

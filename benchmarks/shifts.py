@@ -1,7 +1,5 @@
 """Working shifts, in which robots part and meet again, take a break, and are switched off."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from math import inf

@@ -1,7 +1,5 @@
 """What a site map gains among racks, and what it costs an agent."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Scores the relative poses and the world poses of a long shift, one update at a time."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from math import nan

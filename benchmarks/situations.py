@@ -1,7 +1,5 @@
 """What to expect in each situation, measured on teams of the gate's families that serve for nothing else."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor

@@ -1,7 +1,5 @@
 """Smoothing beside the live estimate, on recordings and simulated teams, and its cost on long logs."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

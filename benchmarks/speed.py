@@ -1,11 +1,8 @@
 """CPU time and memory of the solver and of one robot's updates, compared with g2o and GTSAM."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from math import inf
-from typing import TypeVar
 
 import numpy as np
 
@@ -20,9 +17,6 @@ from dgorl.research.comparison.solvers.comparison import PEERS, compare_solvers
 from dgorl.research.comparison.solvers.graphs import Shape, SolverGraph, team_graphs
 from dgorl.research.comparison.solvers.table import SolverTable
 from dgorl.runtime.resources import peak_rss_mb
-
-Task = TypeVar("Task")
-Result = TypeVar("Result")
 
 SEEDS = 2
 REPEATS = 5
@@ -114,7 +108,7 @@ def _measure_updates(task: tuple[list[Scenario], str, str]) -> list[str]:
     return [*times, number(memory, 0), *accuracy]
 
 
-def _in_new_process(function: Callable[[Task], Result], task: Task) -> Result:
+def _in_new_process[Task, Result](function: Callable[[Task], Result], task: Task) -> Result:
     """Run a function in a fresh single-threaded process, so that earlier work does not affect its time or memory."""
     ((_, result),) = on_processes(function, [task], workers=1)
     return result

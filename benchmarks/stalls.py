@@ -1,7 +1,5 @@
 """Teams in which one robot stands for some seconds while its wheels keep turning."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 

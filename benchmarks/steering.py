@@ -1,7 +1,5 @@
 """How often robots that steer by their estimates touch a wall, in the closed loop of ``dgorl demo --floor``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """The README's table, which repeats a few figures from the page of results without their intervals."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import NamedTuple

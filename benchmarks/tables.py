@@ -1,7 +1,5 @@
 """Formats the numbers, intervals and tables of the results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from math import inf, nan
 

@@ -1,7 +1,5 @@
 """A population of random tags with one to five observers, which shows failures that fixed scenarios miss."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

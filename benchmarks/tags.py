@@ -1,7 +1,5 @@
 """People who wear a tag: among several robots, and followed by one robot with three antennas."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Scores teams from unknown and from known initial poses, and shows both in one table."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from benchmarks.population import Outcome, judge, summarize

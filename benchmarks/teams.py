@@ -1,7 +1,5 @@
 """Simulated teams on realistic routes, with realistic odometry and radio errors."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from benchmarks.options import Options

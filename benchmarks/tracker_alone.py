@@ -1,7 +1,5 @@
 """Scores the tracker by itself from known poses, which is several times as fast as a replay."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from math import floor
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The whole real teams of ``make data``, replayed from unknown initial poses with the default configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """How soon the walls stop a team whose fixes are shifted against its site map."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import cos, inf, sin, tau

@@ -7,8 +7,6 @@ A transport may lose, delay, duplicate or reorder messages. Signatures identify 
 This one does not encrypt. A class that does declares `encrypts = True`, and its team file needs no `encrypt: false`.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Collection
 from pathlib import Path

@@ -7,8 +7,6 @@ Replace `measure_odometry` and `measure_range` with your own sensors. Any langua
 Without Zenoh, write the same lines to the agent's stdin (`--stdin`).
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import time

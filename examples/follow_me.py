@@ -3,8 +3,6 @@
 python follow_me.py [--seed 0]
 """
 
-from __future__ import annotations
-
 import argparse
 from math import cos, dist
 

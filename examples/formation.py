@@ -5,8 +5,6 @@
 No robot knows where the others start. Each one runs the controller of triangle.py on its own estimate.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -12,8 +12,6 @@ Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or w
 A robot must stop when its last command is 0.5 s old. Nothing is signed, so use a network that only the team can join.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import select

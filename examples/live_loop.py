@@ -6,8 +6,6 @@ Replace `Radio` with your own source of this robot's and its peers' measurements
 `dgorl agent` instead, as examples/feed.py shows.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 

@@ -1,7 +1,5 @@
 """Set up Hypothesis, keep test files out of the home directory, and let tests interrupt the commands they start."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

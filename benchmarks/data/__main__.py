@@ -1,7 +1,5 @@
 """Download public recordings at pinned commits, and convert them to logs and to range errors."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator, Sequence

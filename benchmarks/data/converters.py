@@ -1,7 +1,5 @@
 """One converter for each source of tracks. They correct the ground truth, and never the odometry."""
 
-from __future__ import annotations
-
 import bz2
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Readers of the file formats that several converters share."""
 
-from __future__ import annotations
-
 import pickle
 from io import BytesIO
 from typing import Any

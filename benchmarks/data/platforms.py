@@ -1,7 +1,5 @@
 """The platforms of the README's table. A platform is one kind of robot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import KW_ONLY, dataclass
 from functools import partial

@@ -4,8 +4,6 @@ A converter yields the name of each link, and its rows of time and error in seco
 the ranges with the ground truth.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fills in the ground truth between published laser poses, without the odometry."""
 
-from __future__ import annotations
-
 import numpy as np
 from scipy.spatial import KDTree
 

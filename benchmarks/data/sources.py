@@ -1,7 +1,5 @@
 """The public repositories, at pinned commits. Only their data files are read, and none of their code is run."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

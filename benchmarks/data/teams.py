@@ -1,7 +1,5 @@
 """Recordings of whole teams, whose robots drove together. The converters correct only the ground truth."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path

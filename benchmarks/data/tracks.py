@@ -1,7 +1,5 @@
 """The common form of the converted recordings. A trajectory is an array (T, 4) of t, x, y and theta."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

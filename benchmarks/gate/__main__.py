@@ -1,7 +1,5 @@
 """Replay fixed teams, and fail if their results are significantly worse than the stored ones."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys
@@ -150,7 +148,7 @@ def _cell(before: float, after: float) -> str:
 
 def _aligned(header: list[str], rows: list[list[str]]) -> str:
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in (header, *rows))
+    return "\n".join("  ".join(map(str.ljust, row, widths, strict=True)).rstrip() for row in (header, *rows))
 
 
 if __name__ == "__main__":

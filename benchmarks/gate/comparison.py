@@ -4,8 +4,6 @@ Any change can flip a close decision of the estimator, which makes a team better
 paired permutation test asks how often random signs of the teams' changes add up to as much loss as the real ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 

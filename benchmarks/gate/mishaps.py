@@ -1,7 +1,5 @@
 """Spoils simulated logs with the mistakes of users and the faults of sensors that the safeguards are there for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from math import cos, dist, pi, sin

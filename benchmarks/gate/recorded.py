@@ -1,7 +1,5 @@
 """The gate's recordings of real robots, which it replays if the folder ``DGORL_DATA`` has them."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path

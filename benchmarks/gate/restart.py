@@ -1,7 +1,5 @@
 """Replays a log with an estimator that is restarted from its saved state halfway."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 

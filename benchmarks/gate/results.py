@@ -1,7 +1,5 @@
 """Measures one team of the gate, and stores the results of all."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Mapping, Sequence
 from math import nan
@@ -103,7 +101,7 @@ def read(path: Path) -> dict[str, Result]:
         for row in rows:
             try:
                 results[row["team"]] = Result(*(float(row[name]) for name in Result._fields))
-            except (KeyError, TypeError, ValueError):
+            except KeyError, TypeError, ValueError:
                 raise DgorlError(
                     f"{path}:{rows.line_num}: expected the columns team, {', '.join(Result._fields)}, with a name and "
                     "numbers. Restore the file from git, or run `make gate-renew`."

@@ -1,7 +1,5 @@
 """The gate's teams, in families that each stress one part of the estimator."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from math import inf

@@ -1,7 +1,5 @@
 """Replays the gate's teams in parallel processes, which cannot import the functions of ``__main__``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 
@@ -30,5 +28,3 @@ def _prepare_worker(is_placebo: bool) -> None:
     if is_placebo:
         statistics = STATISTICS.filter
         object.__setattr__(statistics, "white_noise_samples", PLACEBO_FACTOR * statistics.white_noise_samples)
-
-

@@ -1,7 +1,5 @@
 """Switch off safeguards, and print how the teams of the gate change without each one."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """Changes the estimator in this process for a while, and finds out whether a change would affect a replay."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from importlib import import_module

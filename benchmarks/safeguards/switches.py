@@ -1,7 +1,5 @@
 """The safeguards, and how each one is switched off. The product has no setting for that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from math import inf
 from typing import Any

@@ -1,7 +1,5 @@
 """Replays teams with and without each safeguard, and tabulates the changes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor

@@ -1,7 +1,5 @@
 """Generate the method's appendix of constants from the estimator's tuning values and statistics."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator, Mapping

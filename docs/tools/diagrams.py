@@ -1,7 +1,5 @@
 """Draw the manual's diagrams into docs/images. They are sketches, so they need no run of the estimator."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from math import atan2, cos, degrees, pi, sin
 from pathlib import Path

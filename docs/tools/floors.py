@@ -1,7 +1,5 @@
 """Run the commands of the guide's chapter on one's own building, and renew its pictures and its table."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@ Run ``PYTHONPATH=. python docs/tools/formation_movie.py`` to write docs/images/f
 true pose of r2, which the estimator does not know.
 """
 
-from __future__ import annotations
-
 from io import BytesIO
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Pages must also be readable in the repository, so their links are relative file 
 published below project/, and README.md becomes the home page.
 """
 
-from __future__ import annotations
-
 import html
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Draw the sketches of the method's chapters into docs/images."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -4,8 +4,6 @@ Run ``make data``, and then ``PYTHONPATH=. python docs/tools/movie.py`` to write
 anchored at the true pose of that robot, which the estimator does not know.
 """
 
-from __future__ import annotations
-
 import argparse
 from io import BytesIO
 from itertools import takewhile

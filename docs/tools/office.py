@@ -1,7 +1,5 @@
 """Draw the office floor that comes with DGORL. It is no real building."""
 
-from __future__ import annotations
-
 import numpy as np
 from PIL import Image
 

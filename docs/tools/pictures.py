@@ -1,7 +1,5 @@
 """Draw the estimates in docs/guide/concepts.md, and two views of the report, into docs/images. Those need Chromium."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

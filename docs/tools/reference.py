@@ -1,7 +1,5 @@
 """Generate the references of commands, settings and the Python API from the code. hooks.py adds them to the site."""
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 import json

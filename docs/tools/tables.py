@@ -1,7 +1,5 @@
 """Write the tables that follow from the code into the pages, so that they can be read in the repository too."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path

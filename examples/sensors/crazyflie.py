@@ -16,8 +16,6 @@ The variables follow lpsTwrTag.c in github.com/bitcraze/crazyflie-firmware. The 
 logs, because cfclient buffers them for many seconds.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 Usage: python wifi.py wlan1 02:00:00:00:02:00=r2 | python local.py r1 [tcp/127.0.0.1:7448]
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -8,8 +8,6 @@ does not do so in ad hoc mode; use a USB adapter with the Linux driver ath9k_htc
 The format follows `print_sta_handler` in station.c of iw. The field `signal` is the RSSI of the latest packet.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

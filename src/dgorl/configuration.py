@@ -483,7 +483,7 @@ class Configuration:
         return not is_default or self.window == "all" or any(each is not None for each in vars(self.limits).values())
 
     @classmethod
-    def load(cls, path: str | Path, base: "Configuration | None" = None) -> "Configuration":
+    def load(cls, path: str | Path, base: Configuration | None = None) -> Configuration:
         """Read a YAML file, such as ``dgorl config`` prints, and apply it to ``base`` or to the defaults.
 
         Raises ConfigurationError, with the file's name, for an unknown setting or a value of the wrong type.

@@ -1,7 +1,5 @@
 """A drive permit as plain data, and the reasons for which it is withheld."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """The exceptions that DGORL raises. The library only raises them; the command line prints them and exits."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """The result of an update: the pose of each peer relative to the estimating robot (the ego), with its uncertainty."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
 from enum import StrEnum

@@ -3,8 +3,6 @@
 Programs decide by a finding's code and level. Its sentences are only for people.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum, auto

@@ -8,8 +8,6 @@ The estimate is a pure function of the accepted measurements, the configuration 
 4. The result is turned into the frame of one robot, and each peer gets a status.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import cache, partial

@@ -5,8 +5,6 @@ are named by strings, and ``WORLD`` names the fixed frame. Every constructor rai
 value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction

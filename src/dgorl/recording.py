@@ -1,7 +1,5 @@
 """Records the measurements that a program gives to a ``Localizer`` as a log folder, while the program runs."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Replays a log: the estimator receives the measurements in the order they became available, and never ground truth."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

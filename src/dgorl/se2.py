@@ -3,8 +3,6 @@
 ``T_a_b`` maps frame b into frame a. Perturbations are on the right: X · Exp(ξ).
 """
 
-from __future__ import annotations
-
 from math import cos, sin
 
 import numpy as np

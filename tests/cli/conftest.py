@@ -1,7 +1,5 @@
 """Fixtures for command-line tests."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

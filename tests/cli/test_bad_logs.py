@@ -1,7 +1,5 @@
 """A bad line in a log of any format stops `dgorl run` with ``FILE:LINE:`` and no traceback."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

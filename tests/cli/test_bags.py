@@ -1,7 +1,5 @@
 """`inspect` and `run` infer, write and apply bag maps, and report bad bags and maps in one line."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 import subprocess

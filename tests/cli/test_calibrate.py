@@ -1,7 +1,5 @@
 """``dgorl calibrate`` turns a log into settings that ``dgorl run`` accepts."""
 
-from __future__ import annotations
-
 import csv
 import json
 import re

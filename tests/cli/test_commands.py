@@ -1,7 +1,5 @@
 """Tests of `demo` and `config`, and of the exit codes, help and interrupts of all commands."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """Shells complete commands, options and paths, and `dgorl help` explains the commands."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

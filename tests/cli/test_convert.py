@@ -1,7 +1,5 @@
 """`dgorl convert` selects formats by name, names what they cannot hold, and never replaces a file."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

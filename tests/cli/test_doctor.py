@@ -1,7 +1,5 @@
 """Tests of ``dgorl doctor`` on installations and logs. Live teams are covered in live/test_monitor.py."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests of the `--estimator` and `--distribution` options of `dgorl run`."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The examples work: the systemd unit, the Python programs and the notebook."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Help texts contain no internal markup, and invalid numbers are refused."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """`dgorl keys` writes a key file, prints its public key for the team file, and never overwrites a key."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`dgorl radios` adds simulated ranges to a log with ground truth, and the result says that they are simulated."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A file of settings can remove the entries of a log."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Commands replace their own results, keep the user's files, and never leave partial results."""
 
-from __future__ import annotations
-
 import errno
 import json
 import shutil

@@ -1,7 +1,5 @@
 """End-to-end tests of `dgorl run`."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """``dgorl simulate`` never loses a recording, and it refuses oversized scenarios before it allocates memory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

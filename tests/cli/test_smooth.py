@@ -1,7 +1,5 @@
 """End-to-end tests of `dgorl run --smooth`."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

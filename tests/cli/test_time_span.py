@@ -1,7 +1,5 @@
 """`--from` and `--until` select a part of a log."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A run says why robots have no world pose, and does not deny what fixes alone achieve."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

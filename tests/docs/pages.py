@@ -12,8 +12,6 @@ The chapters of the guide run in order, as one page. Every page runs in a fresh 
 - ``<!-- not run: reason -->`` above a block skips it.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import dataclass

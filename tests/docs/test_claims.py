@@ -1,7 +1,5 @@
 """What the manual says about a lost network and about the room to start holds in the simulator."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import dist
 

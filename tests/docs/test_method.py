@@ -1,7 +1,5 @@
 """The method's tables of odometry models agree with the tracker's statistics."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import fields
 from math import ceil

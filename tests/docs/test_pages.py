@@ -1,7 +1,5 @@
 """The commands and programs in the README and in docs/ work, and print what the pages show."""
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

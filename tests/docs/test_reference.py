@@ -1,7 +1,5 @@
 """The reference pages agree with the code, and the site includes the generated ones."""
 
-from __future__ import annotations
-
 import re
 import runpy
 import shutil

@@ -1,7 +1,5 @@
 """Create the files that the documentation assumes its reader has: logs, a ROS bag and a team file."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 from pathlib import Path

@@ -4,8 +4,6 @@ Containers are full of offsets and lengths, so inserting or deleting bytes would
 is therefore a list of edits that leave all other bytes in their places.
 """
 
-from __future__ import annotations
-
 import struct
 
 _EDIT = struct.Struct("<BIB")

@@ -6,8 +6,6 @@ The first byte selects a small bag in one of the containers, and the rest damage
 with a DgorlError. Any other exception counts as a crash, and so does a warning.
 """
 
-from __future__ import annotations
-
 import sys
 import warnings
 from collections.abc import Sequence

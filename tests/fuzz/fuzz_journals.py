@@ -6,8 +6,6 @@ The first byte selects one file of a stopped or a killed agent's journal, and th
 read or refused with a DgorlError. Any other exception counts as a crash, and so does a negative count.
 """
 
-from __future__ import annotations
-
 import sys
 import warnings
 from collections.abc import Mapping, Sequence

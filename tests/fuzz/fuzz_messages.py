@@ -7,8 +7,6 @@ envelope, so that it passes the signature check. An exception counts as a crash,
 it is encoded and decoded again.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

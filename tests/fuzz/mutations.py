@@ -6,8 +6,6 @@ Messages of two simulated robots are delivered to a third with bytes flipped, de
 messages. The receiver must not raise an exception, change its state or use more and more memory.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections import Counter

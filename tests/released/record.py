@@ -35,7 +35,7 @@ def find(name: str, *modules: str):
     for module in modules:
         try:
             return getattr(import_module(f"dgorl.{module}"), name)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue
     raise LookupError(name)
 

@@ -132,7 +132,7 @@ def contains(new: object, old: object) -> bool:
     if isinstance(old, dict) and isinstance(new, dict):
         return all(key in new and contains(new[key], value) for key, value in old.items())
     if isinstance(old, list) and isinstance(new, list):
-        return len(old) == len(new) and all(map(contains, new, old))
+        return len(old) == len(new) and all(map(contains, new, old, strict=True))
     return new == old
 
 

@@ -1,7 +1,5 @@
 """Fixtures for the tests against real rclpy, which `make test-ros2` runs. All traffic stays on loopback."""
 
-from __future__ import annotations
-
 import os
 from importlib.util import find_spec
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The other end of the tests against real rclpy."""
 
-from __future__ import annotations
-
 import threading
 from functools import reduce
 from typing import Any

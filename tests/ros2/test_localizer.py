@@ -1,7 +1,5 @@
 """Real ROS 2 nodes with --localizer keep a team on the map of a simulated AMCL."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import ExitStack, closing

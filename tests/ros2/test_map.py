@@ -1,7 +1,5 @@
 """One robot's map, and docks, put a team of real ROS 2 nodes into the world frame."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -62,7 +60,7 @@ def test_the_tutorial_puts_all_robots_on_the_map(tmp_path: Path) -> None:
     environment = INTERRUPTED | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     with ExitStack() as stack:
         partners = [stack.enter_context(closing(Partner(domain))) for domain in domains]
-        leader, *followers = map(Robot, ROBOTS, partners)
+        leader, *followers = map(Robot, ROBOTS, partners, strict=True)
         script = tutorial_script(domains, has_map=True)
         process = subprocess.Popen(["bash", "-c", script], cwd=tmp_path, env=environment, start_new_session=True)
         stack.callback(process.wait)

@@ -1,7 +1,5 @@
 """`dgorl ros2` works with real rclpy: in its own process, through the relay, and behind a discovery server."""
 
-from __future__ import annotations
-
 import json
 import os
 import runpy

@@ -1,7 +1,5 @@
 """The simulated team of the ROS 2 tutorial follows its leader and agrees on one frame, with a domain for each robot."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -162,7 +160,7 @@ def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: st
                 process.wait()
 
         partners = [stack.enter_context(closing(Partner(domain))) for domain in domains]
-        robots = dict(zip(ROBOTS, map(Robot, ROBOTS, partners), strict=True))
+        robots = dict(zip(ROBOTS, map(Robot, ROBOTS, partners, strict=True), strict=True))
         run(script := tutorial_script(domains))
         wait_for(lambda: all(robot.odometry.messages for robot in robots.values()) and errors(robots, 0.0))
         located = min(errors(robots, 0.0))

@@ -1,7 +1,5 @@
 """Compares the estimator with the expected Cramér–Rao bound on one simulated log with known initial poses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Ranks candidate graphs by exhaustive search."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 

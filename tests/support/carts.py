@@ -1,7 +1,5 @@
 """Builds logs of one cart that measures a person's tag, with several antennas or with an angle radio."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from math import atan2, cos, dist, hypot, sin
 from pathlib import Path

@@ -4,8 +4,6 @@ This generator is independent of the package's simulator. Odometry runs at 2 to 
 rates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations, permutations

@@ -1,7 +1,5 @@
 """Helpers that run ``dgorl`` in a separate process, as a user does."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

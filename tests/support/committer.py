@@ -3,8 +3,6 @@
 It commits bundles as fast as it can, and prints each bundle and update as soon as it is stored.
 """
 
-from __future__ import annotations
-
 import os
 from itertools import count
 from multiprocessing.connection import Connection

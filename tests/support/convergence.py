@@ -4,8 +4,6 @@ The robots form a ring in which 30 % of the links fail in every round. The costs
 optimum under an active disc constraint, so both have the same optimum. The robots start from dead reckoning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A small team that drives curves, and whose robot r1 may have a faulty gyro or faulty wheels."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Simulates teams that follow given velocity commands with little noise, and checks their estimates."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import combinations

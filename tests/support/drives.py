@@ -1,7 +1,5 @@
 """Simulated odometry whose scale factors, lag and noise follow the estimator's motion model exactly."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

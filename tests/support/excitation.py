@@ -4,8 +4,6 @@ With the noise "default", odometry follows the estimator's default motion model.
 the paper's simulator. Every pair measures RSSI or a range at each step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import pi

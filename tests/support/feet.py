@@ -4,8 +4,6 @@ The argument is a working folder. The script writes and reads a log, and sends J
 bundles and store them in their journals. The estimates must match those of the same team measuring in meters.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from pathlib import Path

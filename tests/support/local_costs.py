@@ -6,8 +6,6 @@ disc is a convex constraint. The sum Σ f_i has the same gradient as the graph's
 graph's constrained optimum, Σ f_i is therefore minimal at a zero increment.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A log of one robot among beacons, which the simulator does not offer."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from dgorl import Log, Scenario, simulate

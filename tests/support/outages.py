@@ -1,7 +1,5 @@
 """Small logs in which radios fall silent or the recording stops."""
 
-from __future__ import annotations
-
 from cmath import rect
 from collections.abc import Callable
 from itertools import combinations

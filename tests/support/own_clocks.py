@@ -1,7 +1,5 @@
 """Simulated teams with unsynchronized clocks, and the clock measurements that their messages provide."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Look at the pixels of saved figures."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,17 +1,13 @@
 """Mock radios that answer on a pseudo-terminal as the vendors' firmware does."""
 
-from __future__ import annotations
-
 import os
 import select
 import shlex
 import threading
 import tty
-from typing import TypeVar
+from typing import Self
 
 LEC_LINE = b"DIST,3,AN0,1151,5.00,8.00,2.25,6.44,AN1,0CA8,0.00,8.00,2.25,6.50,AN2,111C,5.00,0.00,2.25,3.24\r\n"
-
-Device = TypeVar("Device", bound="SerialDevice")
 
 
 class SerialDevice:
@@ -25,7 +21,7 @@ class SerialDevice:
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run)
 
-    def __enter__(self: Device) -> Device:
+    def __enter__(self) -> Self:
         self._thread.start()
         return self
 

@@ -1,7 +1,5 @@
 """Locate the recordings of real robots, and skip a test if its recording is missing."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

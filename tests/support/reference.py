@@ -4,8 +4,6 @@ Every factor has a residual function of the poses (N, 3), an information matrix,
 Jacobians are finite differences, and the Hessian is dense.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Replace the random seeds of tests and simulations, to find tests that hold only for their own seed."""
 
-from __future__ import annotations
-
 import os
 import random
 import sys

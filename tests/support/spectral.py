@@ -4,8 +4,6 @@ The estimator never builds this matrix. If every edge satisfies the motion const
 and ``formation.form`` computes it that way. Tests compare the two results.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl.estimator.optimization.problem import Indices

@@ -1,7 +1,5 @@
 """Keep a few cases of a sweep in ``make test``, and leave the others to a later tier."""
 
-from __future__ import annotations
-
 import pytest
 
 

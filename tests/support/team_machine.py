@@ -1,7 +1,5 @@
 """A Hypothesis state machine for a team: driving, data gaps, message loss, restarts, kidnapping and clock jumps."""
 
-from __future__ import annotations
-
 from math import inf
 
 from hypothesis import strategies as st

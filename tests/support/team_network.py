@@ -1,7 +1,5 @@
 """Robots that gossip over a faulty in-memory network in simulated time, without estimators."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from random import Random

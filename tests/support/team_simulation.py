@@ -3,8 +3,6 @@
 Odometry and measurements are noise-free. The test controls timestamps, delays and losses.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Helpers for the integration tests that simulate small teams and feed their measurements to a Localizer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Small inputs for the core's tracker."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl import Configuration, Odometry, Range, _core

@@ -1,7 +1,5 @@
 """Builds the same factor graph in the C++ core and in the NumPy reference."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

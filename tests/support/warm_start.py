@@ -4,8 +4,6 @@ Most commands spend longer on imports than on their work. Each request is a JSON
 directory, stdout file, stderr file]. The reply is the exit code.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

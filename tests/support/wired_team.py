@@ -1,7 +1,5 @@
 """A simulated team with wheels, gyros and ranges, and the installation mistakes that can be made with it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """Measures of work that do not depend on the speed or the load of the machine."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Settings are merged by name, and invalid ones are refused with an error that names the setting."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

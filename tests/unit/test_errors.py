@@ -1,7 +1,5 @@
 """Errors can be pickled, so that worker processes can report them."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

@@ -1,7 +1,5 @@
 """An estimate can be copied although its graph refers to the estimator's state."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import pickle

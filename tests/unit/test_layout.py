@@ -1,7 +1,5 @@
 """The architecture: import direction, import cycles, and what an agent loads."""
 
-from __future__ import annotations
-
 import ast
 import pickle
 import subprocess

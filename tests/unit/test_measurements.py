@@ -1,7 +1,5 @@
 """Measurements validate the types of their fields."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

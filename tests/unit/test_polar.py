@@ -1,7 +1,5 @@
 """The distance and the bearing of a peer cover all of its hypotheses, and yield to its ranges."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import pi, sqrt
 

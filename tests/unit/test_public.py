@@ -1,7 +1,5 @@
 """Tests of the public Python API: exported names, settings, logs and estimates."""
 
-from __future__ import annotations
-
 import copy
 import json
 import pickle

@@ -1,7 +1,5 @@
 """Advice on a range offset names the radio that has it."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """``dgorl.record`` saves what a localizer receives as a log that gives the same estimates."""
 
-from __future__ import annotations
-
 import errno
 import gc
 import os

@@ -1,7 +1,5 @@
 """SE(2) operations satisfy the group axioms, for various array shapes and near the identity."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Sorts what a run has found out about its sensors into observations and advice, using only summary.json."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The file of anchors that ``dgorl plan`` writes, and that ``--anchors`` reads."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from statistics import fmean
@@ -47,7 +45,7 @@ def read_anchor_options(path: Path, *, counts_from_antennas: bool) -> list[str]:
 def _read_position(file: YamlFile, key: str, value: object) -> tuple[float, ...]:
     try:
         return tuple(of_type(value, _Position))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise file.error(key, f"{quoted(key.partition('.')[2])} has no valid position; {_FORM}") from None
 
 

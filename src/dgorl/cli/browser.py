@@ -1,7 +1,5 @@
 """Serves the live view in a web browser, for a team on the network, a replay, a fleet or a closed loop."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 This module imports nothing large, so that Ctrl-C works from the first moment.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

@@ -1,7 +1,5 @@
 """Prints calibration results: a table of the team's settings, and tables of the individual robots and pairs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The options of ``dgorl fleet``, and the parsing of its network faults, partitions and restarts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The steps on a floor that ``run``, ``demo``, ``plan`` and ``fleet`` share."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The options with which ``dgorl demo`` and ``dgorl plan`` simulate a team on the user's map."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields, replace
 from math import inf
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Selects and runs a subcommand, prints its errors and chooses the exit code."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Parses command-line arguments into a frozen dataclass, whose field docstrings are the help texts."""
 
-from __future__ import annotations
-
 import io
 import re
 import shutil
@@ -10,15 +8,13 @@ import textwrap
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stderr
 from pathlib import Path
-from typing import Annotated, Any, Literal, Optional, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Literal, Optional, get_args, get_origin
 
 import tyro
 from tyro.conf import FlagCreatePairsOff, Positional, UseAppendAction, arg
 from tyro.constructors import ConstructorRegistry, PrimitiveConstructorSpec, PrimitiveTypeInfo
 
 from dgorl.io.text import nearest, printable
-
-T = TypeVar("T")
 
 _NO_HINT = ""
 """Suppresses tyro's hint "(default: None)". Instead, an option's docstring says what happens if it is omitted."""
@@ -65,7 +61,7 @@ _DECORATION = re.compile(r"\x1b\[[\d;]*m|╭.*|[\u2500-\u257f]")
 """Matches the colors, the title and the box that tyro draws around an error."""
 
 
-def parse(
+def parse[T](
     options: type[T],
     command: str,
     description: str | None,
@@ -168,7 +164,7 @@ def _points(info: PrimitiveTypeInfo) -> PrimitiveConstructorSpec[Any] | None:
         try:
             points = tuple(tuple(map(float, word.split(","))) for word in words)
             return of_type(points, info.type)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise ValueError(f"write {metavar} with numbers in meters, got `{texts[0]}`") from None
 
     def write(value: Any) -> list[str]:

@@ -1,7 +1,5 @@
 """A progress bar, which only a terminal shows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial

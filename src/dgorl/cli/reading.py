@@ -1,11 +1,8 @@
 """Reads a log for a command, with a progress bar for bags, and prints the assumptions that were made while reading."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
@@ -15,8 +12,6 @@ from dgorl.logs import formats
 from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from dgorl.runtime.resources import gc_paused
-
-T = TypeVar("T")
 
 
 def read(
@@ -48,7 +43,7 @@ def bag_options(path: Path, bag_map: Path | None, msgs: Path | None) -> BagOptio
     return replace(options, watch=lambda messages, count: with_progress(messages, count, errors))
 
 
-def with_progress(items: Iterable[T], count: int | None, errors: Console, doing: str = "reading") -> Iterator[T]:
+def with_progress[T](items: Iterable[T], count: int | None, errors: Console, doing: str = "reading") -> Iterator[T]:
     """Yield the items, and show a progress bar if the console is a terminal. ``count`` is None if it is unknown."""
     if not errors.is_terminal:
         yield from items

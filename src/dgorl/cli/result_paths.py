@@ -1,7 +1,5 @@
 """Chooses the folder for a command's results, and keeps results out of log folders."""
 
-from __future__ import annotations
-
 from itertools import count
 from pathlib import Path
 

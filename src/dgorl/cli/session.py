@@ -1,7 +1,5 @@
 """The steps that ``run`` and ``demo`` share: replay a log, write the results and print the summary."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The handling of Ctrl-C and termination signals while a command runs."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Prints the summary of a run: its scores, its input and then its advice, using only the contents of summary.json."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

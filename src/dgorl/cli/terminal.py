@@ -1,7 +1,5 @@
 """Console output for the commands. Text is printed literally, with control characters escaped."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager, nullcontext
 
 from rich.console import Console

@@ -1,7 +1,5 @@
 """Formats a team snapshot as the table of ``dgorl monitor``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice

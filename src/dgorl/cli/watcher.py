@@ -1,7 +1,5 @@
 """Listens to a team's network for ``dgorl monitor`` and ``dgorl doctor``."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Set
 from contextlib import closing, suppress

@@ -4,8 +4,6 @@ A step reports each decision where it makes it. The report is dropped unless a c
 between two checkpoints can repeat the same steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

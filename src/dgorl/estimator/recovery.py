@@ -1,7 +1,5 @@
 """Keeps an internal error of the estimator from ending a run. The affected robots go back to the search."""
 
-from __future__ import annotations
-
 import logging
 import os
 import traceback

@@ -4,8 +4,6 @@ Late data can force old checkpoints to be computed again, and each of them needs
 therefore dropped in this order: checkpoints, measurements, bundles and the journal.
 """
 
-from __future__ import annotations
-
 from math import ceil, floor, inf
 from typing import Literal
 

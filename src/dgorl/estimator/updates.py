@@ -4,8 +4,6 @@ The update of a merged component is the state of its tracker. If the settings as
 factor graph are optimized too, and that optimum is published instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """Positions as a distance and a bearing, which stay useful for steering while an ellipse is already large."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import atan2, cos, hypot, isfinite, pi, remainder, sin, sqrt, tau
 from typing import NamedTuple

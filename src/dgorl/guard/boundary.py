@@ -1,7 +1,5 @@
 """A polygon in the world frame, whose edges are obstacles."""
 
-from __future__ import annotations
-
 from cmath import isfinite, rect
 from collections.abc import Sequence
 
@@ -21,7 +19,7 @@ class Boundary:
     def __init__(self, corners: Sequence[Sequence[float]]) -> None:
         try:
             points = [complex(float(x), float(y)) for x, y in corners]
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise ConfigurationError(f"the boundary is no list of corners; {_REMEDY}") from None
         self._edges = [(a, b) for a, b in zip(points, points[1:] + points[:1], strict=True) if a != b]
         area = sum((a.conjugate() * b).imag for a, b in self._edges)

@@ -1,7 +1,5 @@
 """The guard's public class."""
 
-from __future__ import annotations
-
 import time
 from cmath import isfinite, rect
 from collections.abc import Sequence

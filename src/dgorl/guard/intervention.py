@@ -1,7 +1,5 @@
 """Why the guard has changed a command."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

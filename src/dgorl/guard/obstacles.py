@@ -1,7 +1,5 @@
 """Obstacles with an uncertain bearing, and the speeds that they allow in each direction."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import exp, inf, sqrt, tau
 from typing import NamedTuple

@@ -5,8 +5,6 @@ and heading along the axes of the robot's odometry, relative to the robot. The s
 walk, so each range also moves the particles radially, as in a Kalman filter. Each peer has one row of every array.
 """
 
-from __future__ import annotations
-
 from cmath import phase, rect
 from collections.abc import Sequence
 from dataclasses import dataclass

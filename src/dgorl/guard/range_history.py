@@ -1,7 +1,5 @@
 """The ranges to one peer, without single outliers and without the sudden excess that a reflection adds."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from math import exp, inf, isfinite

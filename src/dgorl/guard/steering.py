@@ -1,7 +1,5 @@
 """Chooses the direction of a detour, and the command with which a wheeled robot follows it."""
 
-from __future__ import annotations
-
 from cmath import phase
 from collections.abc import Sequence
 from math import acos, copysign, inf, pi, remainder

@@ -1,7 +1,5 @@
 """Follows the peers of one robot from estimate to estimate, and turns them into obstacles."""
 
-from __future__ import annotations
-
 from cmath import rect
 from dataclasses import dataclass, field
 from math import hypot, inf, isfinite, sqrt

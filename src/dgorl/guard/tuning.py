@@ -1,7 +1,5 @@
 """The tuning values of the guard."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,8 +1,6 @@
 """Shows Unix timestamps as dates and times of day, in this machine's time zone."""
 
-from __future__ import annotations
-
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 UNIX_TIMES = 946_684_800.0, 4_102_444_800.0
 """Timestamps from the year 2000 to 2100 are taken for Unix time. No uptime is that long."""
@@ -12,7 +10,7 @@ def local_time(stamp: float) -> datetime | None:
     """Return the local time of a timestamp in seconds, or None if it is not in Unix time."""
     if not UNIX_TIMES[0] <= stamp < UNIX_TIMES[1]:
         return None
-    return datetime.fromtimestamp(stamp, timezone.utc).astimezone()
+    return datetime.fromtimestamp(stamp, UTC).astimezone()
 
 
 def format_date(stamp: float) -> str:

@@ -1,7 +1,5 @@
 """Opens input files so that a command can read them repeatedly, even if they are pipes, and decodes their text."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Iterator

@@ -12,8 +12,6 @@ The first two list their files with SHA-256 checksums in a manifest, ``.dgorl-fi
 is not in the manifest, if it has been edited since, or if it is a symbolic link.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import fcntl

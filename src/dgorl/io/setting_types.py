@@ -1,7 +1,5 @@
 """Checks the values of settings against their type hints, and describes those types in messages."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 import unicodedata

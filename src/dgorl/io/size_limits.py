@@ -4,8 +4,6 @@ The limits are far above real use. They turn a typing error or a damaged file in
 hours of computation or exhausted memory. Check a limit before allocating anything that grows with the value.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

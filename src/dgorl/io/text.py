@@ -4,8 +4,6 @@ A name or a reason that comes from a file or from the network may contain any ch
 sequences and line breaks. Such text is escaped once, when it is printed.
 """
 
-from __future__ import annotations
-
 import copyreg
 import dataclasses
 import difflib

@@ -1,7 +1,5 @@
 """Reading and writing of YAML without aliases, with size limits and line numbers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path

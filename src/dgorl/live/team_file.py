@@ -3,8 +3,6 @@
 All robots use the same file. Every message carries a hash of it, so that robots with different files reject each other.
 """
 
-from __future__ import annotations
-
 import json
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from collections.abc import Mapping

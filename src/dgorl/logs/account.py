@@ -1,7 +1,5 @@
 """Summarizes how a log was read: what was used, what was left out and why, and which files were not read."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

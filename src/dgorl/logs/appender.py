@@ -1,7 +1,5 @@
 """Writes a log folder that grows while a program runs, and that can be read at any time."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress

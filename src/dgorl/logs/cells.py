@@ -1,14 +1,12 @@
 """Parses the cells of a table: numbers in any locale, markers for missing values, and dates."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import lru_cache
 from math import nan
 from typing import Literal
@@ -122,17 +120,17 @@ def parse_date(cell: str) -> tuple[float, DateKind]:
         moment = datetime.fromisoformat(text)
         if moment.tzinfo:
             return moment.timestamp(), "zoned"
-        return moment.replace(tzinfo=timezone.utc).timestamp(), "local"
+        return moment.replace(tzinfo=UTC).timestamp(), "local"
     except CellError:
         raise
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise CellError from None
 
 
 def _local_date(found: re.Match[str]) -> float:
     day, hour_text, minute, seconds, half = found.groups()
     hour = int(hour_text) % 12 + 12 * (half.upper() == "PM") if half else int(hour_text)
-    whole_minute = _parse_day(day).replace(hour=hour, minute=int(minute), tzinfo=timezone.utc).timestamp()
+    whole_minute = _parse_day(day).replace(hour=hour, minute=int(minute), tzinfo=UTC).timestamp()
     return (whole_minute * 1e6 + round(float(seconds.replace(",", ".")) * 1e6)) / 1e6
 
 

@@ -1,7 +1,5 @@
 """Runs the checks of ``dgorl.sensing`` ahead over a whole recording, so that a correction applies from its start."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -4,8 +4,6 @@ A stream is the rows of one robot, or of one pair of antennas. Rows may come in 
 no fault by itself. The measured values show whether two periods of a stream describe the same motion.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from math import log2

@@ -1,7 +1,5 @@
 """Recognizes times of day that are written without colons, such as 102030123 for 10:20:30.123."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl.logs.stamps import TOO_FEW_TIMESTAMPS

@@ -1,7 +1,5 @@
 """Describes the columns of a table, and matches them to a header by name, alias and unit."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Summarizes the contents of a log or a bag: counts, rates and gaps."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass

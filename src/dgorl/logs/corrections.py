@@ -1,7 +1,5 @@
 """Applies the setting ``corrections`` to a whole log, but not a second time to what a live agent has corrected."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any

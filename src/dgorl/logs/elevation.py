@@ -3,8 +3,6 @@
 DGORL's own estimator does not use them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Turns a table of positions in the world frame, or of GNSS coordinates, into fixes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import sqrt
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads a log folder: tables of odometry, measurements and ground truth, and an optional team.yaml."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Determines from the names of the files in a log folder which tables they hold."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Detects the format of a recording and calls its reader."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from enum import Enum, auto

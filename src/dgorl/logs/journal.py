@@ -1,7 +1,5 @@
 """Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

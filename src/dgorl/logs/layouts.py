@@ -1,7 +1,5 @@
 """The columns of each table in a log folder, with the other names that common tools give them."""
 
-from __future__ import annotations
-
 from dgorl.logs.columns import ANGLE, LENGTH, POWER, SPEED, TIME, TURN_RATE, Column, Layout, Units
 from dgorl.sensing.kinds import Kind
 

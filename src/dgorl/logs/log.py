@@ -1,7 +1,5 @@
 """The in-memory form of a team's recording, which every reader returns and every writer accepts."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ RobotN_Groundtruth.dat. The robots are named ``r1`` to ``rN``. Each barcode that
 bearing. The data set's "range" is the depth z along the optical axis, so the distance is z / cos(bearing).
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping

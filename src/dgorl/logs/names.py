@@ -1,7 +1,5 @@
 """Turns the robot names in tables into the names of a log's robots and beacons."""
 
-from __future__ import annotations
-
 import difflib
 import re
 import unicodedata

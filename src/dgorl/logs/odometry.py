@@ -1,7 +1,5 @@
 """Turns odometry tables into odometry measurements. A table may hold twists, displacements or poses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The z of odometry as a robot's height, for tables, bags and live topics alike."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Fits live odometry into a log folder, whose rows must not overlap and whose epochs are times of restarts."""
 
-from __future__ import annotations
-
 import pickle
 import weakref
 from bisect import bisect_right

@@ -1,7 +1,5 @@
 """Recognizes the tables that DGORL itself wrote, whose timestamps are seconds on one clock."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Extracts planar poses from a table with headings or quaternions, and checks their units and axes."""
 
-from __future__ import annotations
-
 from math import pi, tau
 
 import numpy as np

@@ -3,8 +3,6 @@
 The result has x north, y west and z up, as for PX4's messages in a bag.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

@@ -10,8 +10,6 @@ In files that were made from recordings, a vertex has the timestamp of the motio
 at it has the timestamp of the odometry. The two can differ, so odometry is timed by its own edges where possible.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence

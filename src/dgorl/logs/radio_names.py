@@ -1,7 +1,5 @@
 """Finds the names in a folder's measurements before its odometry is read, to tell which robot a file belongs to."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 

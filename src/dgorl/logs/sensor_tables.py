@@ -3,8 +3,6 @@
 All tables must have timestamps in seconds and the names of the log's robots and beacons.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any

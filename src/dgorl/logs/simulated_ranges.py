@@ -1,7 +1,5 @@
 """Marks a log whose motion is a recording, but whose ranges are simulated."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from dgorl.io.input_files import read_text

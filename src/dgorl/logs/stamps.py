@@ -1,7 +1,5 @@
 """Checks that all timestamps of a log are on one clock, and finds the periods in which a log is active."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ module splits the fields, and this module deals with what surrounds them: titles
 units, and a truncated last line. Anything else that is not a row of data raises LogError.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections import defaultdict

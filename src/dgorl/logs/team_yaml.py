@@ -1,7 +1,5 @@
 """Reads and writes the team.yaml of a log folder, which lists the robots, their initial poses and their sensors."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Reads and writes terrain.npz, the elevation map that only the terrain-relative navigation baseline uses."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 import zlib

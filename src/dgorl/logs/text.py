@@ -1,7 +1,5 @@
 """Reads text files line by line. Every bad line becomes a LogError with its file, its line number and a remedy."""
 
-from __future__ import annotations
-
 import io
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
@@ -9,7 +7,7 @@ from contextlib import closing
 from itertools import chain, islice
 from math import isfinite, nan, ulp
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,7 +19,6 @@ from dgorl.io.text import quoted
 from dgorl.se2 import Array
 
 Columns = tuple[str, ...]
-T = TypeVar("T")
 
 CHUNK_LINES = 10_000
 """Lines are converted to numbers in chunks of this size, because numbers need much less memory than their text."""
@@ -31,7 +28,7 @@ _OTHER_BREAKS = "\v\f\x1c\x1d\x1e\x85\u2028\u2029"
 """``str.splitlines`` splits at these characters too, although they do not end a line of a file."""
 
 
-def lines_of(path: Path) -> Generator[str, None, None]:
+def lines_of(path: Path) -> Generator[str]:
     r"""Yield the lines of a text file, with every kind of line break turned into ``\n``.
 
     The zero bytes that a power loss leaves at the end are dropped. Raises LogError if the file cannot be read or a line
@@ -41,7 +38,7 @@ def lines_of(path: Path) -> Generator[str, None, None]:
         yield from chain.from_iterable(blocks)
 
 
-def line_blocks(path: Path) -> Generator[list[str], None, None]:
+def line_blocks(path: Path) -> Generator[list[str]]:
     """Yield the lines of :func:`lines_of` in lists, which is faster than one by one."""
     try:
         with open_text(path, may_be_cut=True) as text:
@@ -136,7 +133,7 @@ class Row(NamedTuple):
             got = quoted(self.fields[index].strip())
             raise self.error(f"`{self.columns[index]}` must be a whole number, got {got}") from None
 
-    def make(self, kind: Callable[..., T], *values: object, advice: str = "") -> T:
+    def make[T](self, kind: Callable[..., T], *values: object, advice: str = "") -> T:
         """Construct a measurement of the class ``kind`` from ``values``, which were read from this row.
 
         If they are invalid, raise LogError with the row's file and line, and append ``advice`` to the message.

@@ -1,7 +1,5 @@
 """Selects a part of a log by its seconds or by the time of day, for ``--from`` and ``--until``."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from dataclasses import dataclass, replace

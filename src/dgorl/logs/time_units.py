@@ -1,7 +1,5 @@
 """Converts the time columns of tables to seconds, and finds their unit where the header does not give it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path

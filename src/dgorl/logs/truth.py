@@ -1,7 +1,5 @@
 """Reads ground truth, which is kept apart from the measurements, and takes initial poses from it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

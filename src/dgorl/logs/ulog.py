@@ -1,7 +1,5 @@
 """Reads the poses, heights and gyro samples of one vehicle from a ULog file of PX4. Requires ``pyulog``."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Mapping
 from contextlib import redirect_stdout

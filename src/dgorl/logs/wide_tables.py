@@ -3,8 +3,6 @@
 Internally, the column of the pair a and b is called ``"a b"``. An empty a means that the header names only b.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace

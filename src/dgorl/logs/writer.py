@@ -1,7 +1,5 @@
 """Writes a log as a log folder. Reading the folder gives the same numbers, to the last bit."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path

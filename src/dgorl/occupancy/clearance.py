@@ -1,7 +1,5 @@
 """The distance to the nearest wall, for planning routes and measuring passages. The estimator has its own."""
 
-from __future__ import annotations
-
 from functools import cached_property
 from math import ceil, prod, sqrt
 from typing import Any

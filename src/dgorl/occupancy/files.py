@@ -1,7 +1,5 @@
 """Reads and writes occupancy maps in the format of Nav2's map server: a YAML file beside an image."""
 
-from __future__ import annotations
-
 import os
 import re
 import warnings
@@ -61,7 +59,7 @@ def list_map_files(path: Path) -> tuple[Path, ...]:
         if path.suffix.lower() not in (".yaml", ".yml") or path.stat().st_size > size_limits.YAML_BYTES.maximum:
             return ()
         return path, _find_image(path.parent, _read_description(path).image)
-    except (OSError, LogError):
+    except OSError, LogError:
         return ()
 
 

@@ -1,7 +1,5 @@
 """An occupancy map as a value, which settings, journals and logs can hold."""
 
-from __future__ import annotations
-
 import zlib
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from base64 import b64decode, b64encode

@@ -3,8 +3,6 @@
 A node computes it too, so this module needs no SciPy, and keeps only one bit for each cell.
 """
 
-from __future__ import annotations
-
 from math import ceil, cos, floor, inf, sin, tau
 
 import numpy as np

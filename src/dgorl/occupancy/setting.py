@@ -1,7 +1,5 @@
 """The setting ``site_map``. Users give a path, and files that must stand alone hold the map itself."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from os import PathLike
 from pathlib import Path

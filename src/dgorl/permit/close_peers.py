@@ -5,8 +5,6 @@ A peer whose pose fits the range, and is only too rough for so short a distance,
 robot creeps past it without a stop.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import hypot, inf, pi

@@ -1,7 +1,5 @@
 """Decides from a robot's estimates whether it may drive, and how fast."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import hypot, inf
 from typing import Protocol

@@ -1,7 +1,5 @@
 """What the drive permit must know about a robot, and the limits that its user has chosen."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal
 

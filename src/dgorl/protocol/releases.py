@@ -4,8 +4,6 @@ Those releases wrote their defaults into journals and included them in the team 
 needs the defaults as they were. These tables must never change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

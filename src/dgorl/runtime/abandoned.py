@@ -4,8 +4,6 @@ Python kills a daemon thread that returns from native code while the interpreter
 Zenoh's, that aborts the whole process.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

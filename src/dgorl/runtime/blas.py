@@ -8,8 +8,6 @@ program's own setting and restore it for good. Nothing is therefore changed in a
 has imported threadpoolctl.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import ContextDecorator
 from functools import cached_property

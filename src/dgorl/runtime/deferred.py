@@ -4,10 +4,8 @@ Most programs read only the poses of an estimate, and texts and maneuvers can co
 behaves like any other, in comparisons, copies and pickles too. Its function must not depend on anything that changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 
 class _WithDictionary:
@@ -34,10 +32,6 @@ class Deferring(_WithDictionary):
         return dict(vars(self))
 
 
-T = TypeVar("T", bound=Deferring)
-V = TypeVar("V")
-
-
 class _Field:
     """Computes a field that the instance does not hold yet. The class keeps the field's default."""
 
@@ -56,7 +50,7 @@ class _Field:
         return value
 
 
-def deferrable(*names: str) -> Callable[[type[T]], type[T]]:
+def deferrable[T: Deferring](*names: str) -> Callable[[type[T]], type[T]]:
     """Return a class decorator that lets :func:`defer` defer these fields of a dataclass."""
 
     def decorate(cls: type[T]) -> type[T]:
@@ -67,7 +61,7 @@ def deferrable(*names: str) -> Callable[[type[T]], type[T]]:
     return decorate
 
 
-def defer(instance: T, **computations: Callable[[], object]) -> T:
+def defer[T: Deferring](instance: T, **computations: Callable[[], object]) -> T:
     """Replace some fields of a new instance with the functions that compute them, and return it."""
     for name in computations:
         _stored(instance).pop(name, None)
@@ -75,7 +69,7 @@ def defer(instance: T, **computations: Callable[[], object]) -> T:
     return instance
 
 
-class cached(Generic[V]):
+class cached[V]:
     """A ``cached_property`` that computes no deferred field. It takes no lock, so two threads may both compute it.
 
     :func:`changed` would copy its value, so it must not be used in a class whose instances that function changes.
@@ -92,7 +86,7 @@ class cached(Generic[V]):
         return value
 
 
-def changed(instance: T, **values: object) -> T:
+def changed[T: Deferring](instance: T, **values: object) -> T:
     """Return a copy with some other values. Unlike ``dataclasses.replace``, this computes no deferred field."""
     copy = object.__new__(type(instance))
     if pending := getattr(instance, "_deferred", {}):

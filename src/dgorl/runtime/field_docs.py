@@ -1,7 +1,5 @@
 """Reads the docstrings below the fields of a class, which Python itself discards."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import textwrap
@@ -39,7 +37,7 @@ class _ClassDocstring:
 def _own_docstrings(cls: type) -> dict[str, str]:
     try:
         (definition,) = ast.parse(textwrap.dedent(inspect.getsource(cls))).body
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return {}
     assert isinstance(definition, ast.ClassDef)
     found = {}

@@ -1,7 +1,5 @@
 """Loads SciPy on first use, because it is slow to import and an agent does not need it."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from types import ModuleType
 

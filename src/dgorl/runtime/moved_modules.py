@@ -1,7 +1,5 @@
 """Lets the pickles of releases up to 0.12.0 find their classes in modules that have moved."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from importlib import import_module

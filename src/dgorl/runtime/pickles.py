@@ -1,14 +1,10 @@
 """Lets a dataclass load the pickles of earlier releases, which lack its newer fields."""
 
-from __future__ import annotations
-
 from dataclasses import fields
-from typing import Any, TypeVar
-
-T = TypeVar("T", bound=type)
+from typing import Any
 
 
-def restorable(cls: T) -> T:
+def restorable[T: type](cls: T) -> T:
     """Decorate a frozen dataclass, so that the fields that a pickle lacks get their defaults."""
     names = [field.name for field in fields(cls)]
 

@@ -23,12 +23,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import ContextVar, Token
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import subprocess
 
-T = TypeVar("T")
 
 FORMATION, EXPANSION, OPTIMISATION = STAGES = ("formation", "expansion", "optimisation")
 
@@ -50,7 +49,7 @@ class Stopwatch:
         assert self._token is not None
         _RUNNING.reset(self._token)
 
-    def laps(self, ticks: Iterable[T], into: list[list[float]]) -> Iterator[T]:
+    def laps[T](self, ticks: Iterable[T], into: list[list[float]]) -> Iterator[T]:
         """Yield the items of ``ticks`` unchanged, and record the CPU time at each.
 
         For each item, one row is appended to ``into``. It holds the CPU seconds that each estimator stage has used so
@@ -124,7 +123,7 @@ def limit_heap_growth() -> None:
     """
     try:
         mallopt = ctypes.CDLL(None).mallopt
-    except (AttributeError, OSError, TypeError):
+    except AttributeError, OSError, TypeError:
         return
     for name, value in (
         (M_MMAP_THRESHOLD, _MMAP_THRESHOLD_BYTES),

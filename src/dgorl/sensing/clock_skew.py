@@ -4,8 +4,6 @@ Both ends see the same distance, each on its own clock. The shift that aligns th
 difference of their clocks. A link that only one end measures shows nothing, and neither does a constant distance.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from statistics import median_low

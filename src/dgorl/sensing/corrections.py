@@ -1,12 +1,10 @@
 """Applies the setting ``corrections``, which undoes wrong timestamps, signs and names in the measurements."""
 
-from __future__ import annotations
-
 import cmath
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from math import inf
-from typing import Any, TypeVar
+from typing import Any
 from warnings import warn
 
 from dgorl.configuration import Configuration, Correction, merge
@@ -16,7 +14,6 @@ from dgorl.se2 import Array
 from dgorl.sensing.kinds import kind_of, robots_of
 from dgorl.sensing.radio import name_devices
 
-Times = TypeVar("Times", float, Array)
 _OWN_MOTION = ("odometry", "gyro", "fix")
 
 
@@ -96,7 +93,7 @@ def first_stamp(rule: Correction) -> float:
     return -inf if rule.since is None else rule.since
 
 
-def shift_time(rule: Correction, stamps: Times) -> Times:
+def shift_time[Times: (float, Array)](rule: Correction, stamps: Times) -> Times:
     """Return the corrected timestamps, in seconds, of measurements to which a correction applies."""
     return stamps + rule.time_offset + rule.time_drift * (stamps - (rule.since or 0.0))
 

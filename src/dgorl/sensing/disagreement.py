@@ -4,8 +4,6 @@ One of the two is used, so the error of the heading is either zero or their whol
 with one sign, unlike noise, so its variance grows with the square of the difference.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import pi
 

@@ -1,7 +1,5 @@
 """The description of a sensor fault, which every command and output shows in the same words."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Notices fixes that have degrees of latitude and longitude in place of meters."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from math import hypot, inf

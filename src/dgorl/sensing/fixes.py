@@ -1,7 +1,5 @@
 """Builds fixes from positions, docks and GNSS coordinates, with the same checks for every way in."""
 
-from __future__ import annotations
-
 import cmath
 import re
 from collections.abc import Sequence

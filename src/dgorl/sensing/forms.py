@@ -4,8 +4,6 @@ The form is changed only for a known defect: poses that are missing or that jump
 sign, are in degrees or are in the fixed frame. ``twist_doubt`` covers any other disagreement about a turn.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ shows noise, is therefore discarded only if the ranges also rule out standing st
 The check runs before the tracker, so it has its own test for a stall.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

@@ -6,8 +6,6 @@ have zeroed themselves after some seconds. The record therefore holds only turns
 end, and it covers no turn that is slower or longer than these.
 """
 
-from __future__ import annotations
-
 from math import inf, sqrt
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The settings of the height offsets. A robot's height is the one that it reports, or zero, plus its offset."""
 
-from __future__ import annotations
-
 from dgorl.configuration import Configuration, supplied_names
 from dgorl.measurements import WORLD
 

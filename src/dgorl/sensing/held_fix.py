@@ -1,7 +1,5 @@
 """Repeats the pose of a dock, or of a source that is silent at rest, until the robot moves."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, replace
 from math import ceil, inf

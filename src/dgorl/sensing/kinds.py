@@ -5,8 +5,6 @@ format, JSON lines, log files and settings all follow from the description here.
 ``estimator.optimization.residuals``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields, replace
 from enum import IntEnum

@@ -4,8 +4,6 @@ The floor holds the roll and pitch of a ground robot, and a hand does not. The w
 spin in the air. Neither is the vertical acceleration, because a small robot shakes as much as a walking person.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Converts between measurements and arrays. It is apart from ``measurements``, which must load without NumPy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import fields, replace
 from typing import Any

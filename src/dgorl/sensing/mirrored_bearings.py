@@ -4,8 +4,6 @@ When a robot turns, a true bearing changes by the opposite angle, and a mirrored
 shows both, and never reports a direction behind the robot.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from math import pi

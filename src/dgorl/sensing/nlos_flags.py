@@ -1,7 +1,5 @@
 """Finds radios that report NLOS for every range, so that none of their ranges would be used."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Sequence

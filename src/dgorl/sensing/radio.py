@@ -1,7 +1,5 @@
 """The log-distance path-loss model, and the positions of the robots' antennas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Attributes the range biases of links to the one radio that causes them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from statistics import median
 

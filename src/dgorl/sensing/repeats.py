@@ -4,8 +4,6 @@ A stale range, a stale RSSI value and a stuck gyro all appear as such a run. Whe
 how the robots moved meanwhile, which ``screening`` and ``stuck_gyro`` add.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from math import inf

@@ -1,7 +1,5 @@
 """The definition of a standstill. The core has the same one, and owns its limits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import hypot
 

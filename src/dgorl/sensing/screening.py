@@ -6,8 +6,6 @@ them count what they reject by reason, so that the caller can report it. Ordinar
 kernels deal with those.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Turns one robot's poses and twists into odometry, one sample at a time. Every reader and the ROS 2 node use it."""
 
-from __future__ import annotations
-
 import cmath
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence

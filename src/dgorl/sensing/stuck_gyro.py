@@ -1,7 +1,5 @@
 """Recognizes a gyro that repeats one value while the wheels report other turns: it is dead, frozen or saturated."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Integrates odometry into trajectories, and fits pairs of them to the ranges between their robots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

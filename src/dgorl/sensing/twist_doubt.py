@@ -3,8 +3,6 @@
 A gyro settles such a disagreement, because it replaces the turn and its variance.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 

@@ -3,8 +3,6 @@
 The phrases are part of those stored formats. They stay as they are when the wording of a fault changes.
 """
 
-from __future__ import annotations
-
 from dgorl.findings import Code
 
 _PHRASES = {

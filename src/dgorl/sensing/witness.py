@@ -4,8 +4,6 @@ If a gyro and the wheels disagree, the robot's own data cannot show which is rig
 with the peers' paths so that the ranges between them fit.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Adds simulated radios to a log that has ground truth, such as a bag from another simulator."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 

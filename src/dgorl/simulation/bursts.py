@@ -1,7 +1,5 @@
 """Disturbances that come in bursts, such as NLOS links and gyro dropouts."""
 
-from __future__ import annotations
-
 from math import exp
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A closed-loop simulator: each robot is steered by a controller that sees only that robot's estimate."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations, count

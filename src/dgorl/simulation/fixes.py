@@ -1,7 +1,5 @@
 """Simulates fixes from docks, a map and GNSS. Their errors last, so that averaging does not remove them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from math import cos, dist, exp, pi, sin, sqrt

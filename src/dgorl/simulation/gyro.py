@@ -1,7 +1,5 @@
 """A MEMS gyro with bias, bias drift, scale error, white noise and dropouts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import ceil, sqrt
 

@@ -1,7 +1,5 @@
 """The radio channel between two devices: path loss, shadowing, fading, device offsets and NLOS."""
 
-from __future__ import annotations
-
 from math import ceil
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Simulates odometry, with the noise model of the DGORL paper or the errors of common odometry types."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A path is a sequence of segments with constant body velocity, so the pose at any time has a closed form."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import ceil
 

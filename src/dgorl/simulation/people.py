@@ -1,7 +1,5 @@
 """Walking people who wear a tag, and the range error that their bodies cause."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from math import atan2, ceil, cos, dist, exp, inf, isfinite, remainder, sin, tau

@@ -1,7 +1,5 @@
 """Warehouse racks: rectangular obstacles that block a radio link for as long as they stand between its ends."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -3,8 +3,6 @@
 Their errors have the model of ``links``, which needs the whole paths.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Assembles the log of a simulated team."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The course of one closed loop without its estimators: its troubles, walls, gyros and contacts, and its log."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations

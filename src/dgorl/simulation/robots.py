@@ -1,7 +1,5 @@
 """The motion, the odometry and the ranges of robots that follow commands. All closed loops share them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import combinations, product

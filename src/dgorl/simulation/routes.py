@@ -1,7 +1,5 @@
 """Realistic routes: warehouse aisles, convoys, a wedge formation, mowing, two-lane traffic and shifts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import pi
 

@@ -4,8 +4,6 @@ A log that this release simulated is replaced if it is unchanged. A log that onl
 earlier release, is moved to another folder first. Any other log is left alone, and saving fails.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection

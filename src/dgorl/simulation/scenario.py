@@ -1,7 +1,5 @@
 """The parameters of a simulation. Each field of ``Scenario`` is also an option of ``dgorl simulate``."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass, fields

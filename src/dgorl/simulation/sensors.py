@@ -1,7 +1,5 @@
 """The measurements that robots take of each other and of tags."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

@@ -4,8 +4,6 @@ Docks and the ends of errands lie on the grid of aisles. The docks are next to e
 site a robot drives straight to its goal. Among rows of racks it changes aisles only at their ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import atan2, ceil, hypot, inf, pi
 

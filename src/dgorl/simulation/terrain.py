@@ -4,8 +4,6 @@ The elevation is a Gaussian random field with covariance relief² · exp(-d²/2�
 is approximated by a sum of plane waves with random wave vectors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """What can befall the robots of a closed loop, and the limits of their wheels. Times are seconds of the simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf, isfinite

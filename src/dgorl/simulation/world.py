@@ -6,8 +6,6 @@ to the border than ``margin`` turns toward the center instead. In a formation al
 one random walk. Straight motion ignores the border.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Small end-to-end runs of ``dgorl bench``."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

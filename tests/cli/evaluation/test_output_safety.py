@@ -1,7 +1,5 @@
 """``calibrate``, ``paper`` and ``bench`` replace only their own files, and refuse oversized requests."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Small end-to-end runs of ``dgorl paper``."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

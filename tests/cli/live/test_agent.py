@@ -1,7 +1,5 @@
 """`dgorl agent` as a real process: input, output, signals and restarts."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The agent's log is JSON, and repeated warnings are summarized."""
 
-from __future__ import annotations
-
 import json
 import signal
 import time

@@ -1,7 +1,5 @@
 """`dgorl fleet` gives the same estimates as a replay, and survives network faults and killed agents."""
 
-from __future__ import annotations
-
 import csv
 import json
 import shutil

@@ -1,7 +1,5 @@
 """An agent that starts on a full disk keeps receiving, and joins its team once there is space."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

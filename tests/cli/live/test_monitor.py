@@ -1,7 +1,5 @@
 """Tests of ``dgorl monitor`` and ``dgorl doctor`` with real agents on loopback."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

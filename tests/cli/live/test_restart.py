@@ -1,7 +1,5 @@
 """A real agent rejoins its team although it starts with an outdated journal."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Teams are assembled from recordings of one robot, and their scores reach the results page."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The accuracy, consistency and determinism of the baselines on simulated teams."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """``make data`` reads pinned commits from any host, and converts them to log folders."""
 
-from __future__ import annotations
-
 import pickle
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The program that fits the tracker's statistics, and the score that it minimizes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The gate fails for a loss that many teams share, and passes for changes that chance explains."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import nan
 

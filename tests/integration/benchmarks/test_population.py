@@ -1,7 +1,5 @@
 """The population of random teams, and how a team is judged. ``make gate`` measures them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

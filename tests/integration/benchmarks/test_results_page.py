@@ -1,7 +1,5 @@
 """``make results`` scores estimates correctly and rewrites only the sections that it measures."""
 
-from __future__ import annotations
-
 import re
 from math import inf
 from pathlib import Path

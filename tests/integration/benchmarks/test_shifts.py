@@ -1,7 +1,5 @@
 """The section on shifts scores each row with its own settings."""
 
-from __future__ import annotations
-
 import pytest
 from benchmarks.shifts import Row, score_shifts
 

@@ -1,7 +1,5 @@
 """The compared solvers find the same optimum and are timed on the same work."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Until ranges have shown a robot's turn scale, its heading covers every model that its odometry type allows."""
 
-from __future__ import annotations
-
 from itertools import product
 from math import pi
 

@@ -1,7 +1,5 @@
 """The tracker finds each robot's odometry model, and survives a short failure of one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

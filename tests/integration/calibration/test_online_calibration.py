@@ -1,7 +1,5 @@
 """Undeclared sensor errors are calibrated online, or are covered by the covariance."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import combinations
 from pathlib import Path

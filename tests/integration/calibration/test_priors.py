@@ -1,7 +1,5 @@
 """The tracker and the factor graphs have the same priors, and the settings mean what the reference says."""
 
-from __future__ import annotations
-
 from dataclasses import fields, replace
 
 import numpy as np

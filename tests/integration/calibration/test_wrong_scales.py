@@ -1,7 +1,5 @@
 """A run and a calibration name the robot whose odometry has a wrong scale."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

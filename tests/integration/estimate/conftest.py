@@ -1,7 +1,5 @@
 """Simulated logs with different sensor combinations, for properties that must hold for all of them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.sweeps import slow

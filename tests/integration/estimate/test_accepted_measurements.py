@@ -1,7 +1,5 @@
 """The effect of single measurements, initial poses and the window length on the estimate."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl import Bearing, Range

@@ -1,7 +1,5 @@
 """The error is close to the Cramér–Rao bound, and the covariance is consistent."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Measurements exactly on an odometry or epoch boundary give the same estimate for any schedule of updates."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Edge cases: empty logs, single, silent, stationary or coincident robots, odometry gaps and new epochs."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

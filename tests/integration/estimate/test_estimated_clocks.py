@@ -1,7 +1,5 @@
 """With ``clock: estimated``, robots with unsynchronized clocks are localized as well as with a shared clock."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """Robots that count their heights from different levels, with one estimated offset for each."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 

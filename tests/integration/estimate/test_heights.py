@@ -1,7 +1,5 @@
 """Teams of drones and ground robots, with slant ranges and measured heights."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

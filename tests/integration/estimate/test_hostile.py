@@ -1,7 +1,5 @@
 """For any valid measurement from a peer, ``update`` returns promptly and its results are finite."""
 
-from __future__ import annotations
-
 from threading import Thread
 
 import numpy as np

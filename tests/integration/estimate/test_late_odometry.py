@@ -1,7 +1,5 @@
 """When odometry is slightly late, the covariances grow accordingly, and the statuses follow them."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The estimate is a pure function of the accepted measurements and the update time."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from itertools import pairwise

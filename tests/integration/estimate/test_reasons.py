@@ -1,7 +1,5 @@
 """The reported reason names the actual cause: missing odometry, clock offsets or uninformative odometry."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 

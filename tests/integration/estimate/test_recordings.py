@@ -1,7 +1,5 @@
 """Causal replay of real recordings with known initial poses. Every update is scored, whatever its status."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 ``make gate`` judges the accuracy. These bounds are wide enough for any seed.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A robot whose odometry has only 1 or 2 Hz locates its peers, at a time that its odometry covers."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterable
 from contextlib import closing

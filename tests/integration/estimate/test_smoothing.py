@@ -1,7 +1,5 @@
 """Smoothing a whole log: accuracy, honesty, and the situations that a replay handles."""
 
-from __future__ import annotations
-
 import gc
 from dataclasses import replace
 from functools import cache

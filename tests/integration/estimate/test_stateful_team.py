@@ -1,7 +1,5 @@
 """For any sequence of events, the estimator never raises, is deterministic, and is correct on exact data."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

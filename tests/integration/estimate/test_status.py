@@ -1,7 +1,5 @@
 """The status, reason and remedy for ambiguous peers, and whether following the maneuvers resolves the ambiguity."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """With odometry below 5 Hz, an estimate describes the newest step, and its timestamp never decreases."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """No located pose is wrong while a robot's odometry is late, missing, frozen or jumping."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """At common linearization points, a window with its prior takes the same Gauss–Newton step as the full problem."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A known initial pose does not cover motion that no odometry has observed."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Estimating only a neighborhood changes nothing for small teams and stays deterministic for large ones."""
 
-from __future__ import annotations
-
 import random
 from functools import cache
 

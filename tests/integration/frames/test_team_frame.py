@@ -1,7 +1,5 @@
 """All robots report their own pose in one frame, in a replay and in a live team."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing

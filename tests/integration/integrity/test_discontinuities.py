@@ -1,7 +1,5 @@
 """Kidnapped robots and faulty measurements are detected, attributed to a robot, and followed by relocalization."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

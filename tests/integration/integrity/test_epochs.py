@@ -1,7 +1,5 @@
 """Robots that return in a new epoch, as after a restart without a journal, are relocalized correctly."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

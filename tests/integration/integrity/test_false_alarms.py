@@ -1,7 +1,5 @@
 """No robot is falsely excluded because many odometry steps are tested, or because of NLOS ranges."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Sensors that leave their models: blocked links, wrong odometry types and late ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple

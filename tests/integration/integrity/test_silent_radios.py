@@ -1,7 +1,5 @@
 """A radio that falls silent within reach is named in every output, and one that only leaves is not."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import dist
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A robot that stands while its wheels turn stays located, and every output says that it is stalled."""
 
-from __future__ import annotations
-
 import csv
 import json
 from dataclasses import replace

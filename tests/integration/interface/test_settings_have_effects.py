@@ -3,8 +3,6 @@
 Results are compared only for exact equality, so these tests do not depend on how accurate the estimator is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache

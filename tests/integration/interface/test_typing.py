@@ -1,7 +1,5 @@
 """Correct programs that use the package pass mypy --strict and pyright, and incorrect ones fail."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

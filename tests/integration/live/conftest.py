@@ -1,7 +1,5 @@
 """Fixtures with a short log and agents that run on it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Agents on an in-memory network converge to the same data and estimates, whatever the faults."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

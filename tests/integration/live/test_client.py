@@ -1,7 +1,5 @@
 """A Python program steers through a real agent, and one controller runs in the simulator and live."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """An agent holds back its bundles while its disk cannot be written."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl.logs.log import Log

@@ -1,7 +1,5 @@
 """An agent survives exceptions of its estimator and keeps exchanging bundles."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sqlite3

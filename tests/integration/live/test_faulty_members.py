@@ -1,7 +1,5 @@
 """Invalid data with a valid signature does no harm."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixes, docks and the time of the last motion pass through input lines, bundles and journals."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Iterator

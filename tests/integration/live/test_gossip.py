@@ -1,7 +1,5 @@
 """Gossip delivers all bundles over lossy links and relays, in simulated time."""
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from random import Random
 

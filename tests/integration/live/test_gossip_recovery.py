@@ -1,7 +1,5 @@
 """Gossip recovers from partitions, crashes and late joins."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

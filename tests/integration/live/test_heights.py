@@ -1,7 +1,5 @@
 """Heights and antennas survive input lines, bundles, journals and output lines."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

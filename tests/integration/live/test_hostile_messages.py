@@ -1,7 +1,5 @@
 """Forged, replayed and excessive messages are rejected and counted, and have no effect."""
 
-from __future__ import annotations
-
 import tracemalloc
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Replaying a journal or recomputing from its bundles reproduces the live estimates exactly."""
 
-from __future__ import annotations
-
 import dataclasses
 import shutil
 import sqlite3

@@ -1,7 +1,5 @@
 """The setting ``corrections`` and the check of NLOS flags apply exactly once, however measurements come in."""
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from collections.abc import Iterator

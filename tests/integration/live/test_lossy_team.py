@@ -1,7 +1,5 @@
 """At 90 % message loss, agents stay located and report the age of their data."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl.live.transport.faults import Faults

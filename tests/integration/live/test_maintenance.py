@@ -1,7 +1,5 @@
 """A team recovers when its agents load a changed team file one after another."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An agent waits briefly for the data of a period, and keeps working when it lacks CPU time."""
 
-from __future__ import annotations
-
 import logging
 import shutil
 import threading

@@ -1,7 +1,5 @@
 """The lines of an agent without ROS carry the permit, and list every robot of the team file."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

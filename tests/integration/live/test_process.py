@@ -1,7 +1,5 @@
 """The agent's process: clocks, input, output, and journals that are ahead of the clock."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

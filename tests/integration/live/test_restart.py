@@ -1,7 +1,5 @@
 """A restarted robot rejoins automatically, whatever the state of its journal."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

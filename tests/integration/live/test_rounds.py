@@ -1,7 +1,5 @@
 """Distributed optimization on live agents, with lost, forged and invalid messages."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from random import Random

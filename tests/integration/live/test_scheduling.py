@@ -1,7 +1,5 @@
 """Checkpoints are computed between updates, a bounded number of times, and the estimates stay reproducible."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A running agent follows a step of the system clock and reloads its team file."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -1,7 +1,5 @@
 """After any sequence of events, no agent has failed and all have the same data and estimates."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from contextlib import suppress

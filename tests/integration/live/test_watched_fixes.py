@@ -1,7 +1,5 @@
 """A monitor learns the robots' world poses, and whose fixes are wrong."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Teams that drive in formation: all robots have the same velocity, so no range changes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations
 from pathlib import Path

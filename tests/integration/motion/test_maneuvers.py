@@ -1,7 +1,5 @@
 """Active localization: which maneuvers are offered, and what happens to robots that follow them."""
 
-from __future__ import annotations
-
 import json
 import pickle
 from dataclasses import replace

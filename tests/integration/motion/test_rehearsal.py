@@ -1,7 +1,5 @@
 """Trouble in a closed loop, with and without the guard, and the written form of its estimates."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from itertools import pairwise

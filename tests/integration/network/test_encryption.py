@@ -1,7 +1,5 @@
 """A team with keys has only links with mutual TLS, whose certificates follow from those keys."""
 
-from __future__ import annotations
-
 import socket
 import time
 from base64 import b64decode

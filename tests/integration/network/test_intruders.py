@@ -1,7 +1,5 @@
 """A foreign peer on the network cannot affect real agents, and receives nothing under TLS."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Three real agents in separate network namespaces, connected by an Ethernet that loses every fifth frame."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

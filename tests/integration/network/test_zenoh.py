@@ -1,7 +1,5 @@
 """The Zenoh transport on loopback: fixed addresses, multicast, a router, mutual TLS and non-members."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

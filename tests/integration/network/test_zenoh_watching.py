@@ -1,7 +1,5 @@
 """Monitoring over Zenoh does not disturb a team, and telemetry is sent only while it is watched."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Without ROS, `dgorl ros2` and the follower example exchange messages with Cyclone DDS."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import time

@@ -1,7 +1,5 @@
 """Beacons at known and unknown positions: initialization, the world frame, ambiguities and settings."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

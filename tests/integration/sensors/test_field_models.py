@@ -1,7 +1,5 @@
 """The sensor and observability models on whole teams."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

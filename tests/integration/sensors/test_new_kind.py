@@ -1,7 +1,5 @@
 """The steps in ARCHITECTURE.md for adding a measurement kind work when applied to a copy of the package."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Relative pose measurements, as from a camera, including outliers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The drivers in examples/sensors read mock devices correctly, and an agent accepts their output."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Real shadowing is correlated over meters and rarely declared, so the covariance must account for it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A parked robot among surveyed beacons has a position, but no pose."""
 
-from __future__ import annotations
-
 from math import dist
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tags among surveyed anchors are located in the anchors' frame, without any robot."""
 
-from __future__ import annotations
-
 import csv
 from dataclasses import replace
 from math import cos, dist, sin

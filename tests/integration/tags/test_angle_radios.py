@@ -1,7 +1,5 @@
 """A tag that is measured by angles, positions or poses is located, or else the estimate says why not."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from math import asin, cos, dist, pi, sin

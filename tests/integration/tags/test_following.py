@@ -1,7 +1,5 @@
 """One cart with three antennas keeps a person's distance and direction, and calibrates its antennas."""
 
-from __future__ import annotations
-
 import csv
 import json
 import re

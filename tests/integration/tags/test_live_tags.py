@@ -1,7 +1,5 @@
 """Tags among anchors run live: each with an agent of its own, or all through one gateway."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from math import dist

@@ -1,7 +1,5 @@
 """A wrong survey or a wrong top speed lowers a tag's status, and the doctor names the mistake."""
 
-from __future__ import annotations
-
 from math import atan2, cos, dist, sin
 from pathlib import Path
 

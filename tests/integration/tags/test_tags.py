@@ -1,7 +1,5 @@
 """A radio without odometry is located as a tag, on every way in, and never changes the poses of the robots."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import replace

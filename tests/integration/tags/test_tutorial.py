@@ -1,7 +1,5 @@
 """The commands of the tutorial on tags among anchors locate a tag that a mock radio reports."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """After a close pass, the estimate covers both sides until a measurement shows on which one the robots passed."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

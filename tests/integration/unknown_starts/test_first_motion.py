@@ -1,7 +1,5 @@
 """A robot is merged while stationary, with an unknown heading, and then starts moving."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """After a gap in the sensor data, no robot is located at a wrong pose, and all are relocalized."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

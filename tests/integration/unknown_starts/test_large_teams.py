@@ -1,7 +1,5 @@
 """A team too large for one search is initialized by bounded searches, in any order of measurements."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

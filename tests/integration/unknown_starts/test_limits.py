@@ -1,7 +1,5 @@
 """Hypotheses respect the configured limits."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

@@ -1,7 +1,5 @@
 """When a robot returns in a new epoch, recently merged robots keep their relative poses."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

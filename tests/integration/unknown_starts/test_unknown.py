@@ -1,7 +1,5 @@
 """Teams with unknown initial poses are initialized and merged, and are never confidently wrong."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """A simulated team that the monitor and doctor tests observe."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path

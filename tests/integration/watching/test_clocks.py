@@ -1,7 +1,5 @@
 """What the monitor and doctor report about clocks."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

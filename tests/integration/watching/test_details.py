@@ -1,7 +1,5 @@
 """A monitor shows reason codes, velocities and link states, which an agent sends only while it is watched."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

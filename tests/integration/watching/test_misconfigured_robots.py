@@ -1,7 +1,5 @@
 """What the monitor and doctor report about foreign, duplicated and restarting robots."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What the monitor and doctor report about a team on an in-memory network."""
 
-from __future__ import annotations
-
 import io
 import json
 from dataclasses import replace

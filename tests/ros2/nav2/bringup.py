@@ -1,7 +1,5 @@
 """Installs the package ``dgorl_ros``, and runs its launch file as a user does."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """What an operator does with a robot, and sees of it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import cos, inf, sin, sqrt
 from typing import Any

@@ -1,7 +1,5 @@
 """The base and the sensors of a simulated robot, on topics in its namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from math import ceil, dist, inf
 

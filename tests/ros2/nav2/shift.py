@@ -1,7 +1,5 @@
 """Runs the simulated clock, the robots and their goals, and keeps the score."""
 
-from __future__ import annotations
-
 import csv
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """A building of 16 by 10 m with two rooms, two doors of 1.2 m and three racks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import dist
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builds ROS messages from a few values, and writes them as bags of any format with ``rosbags``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from math import cos, sin
 from pathlib import Path

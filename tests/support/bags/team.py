@@ -1,7 +1,5 @@
 """Builds bags of three robots with exact odometry and ranges, in the message formats of real drivers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from math import cos, sin

@@ -1,7 +1,5 @@
 """Lets the events of a script happen, and rescues the robots as the manual says."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import cos, dist, inf, pi, sin
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """One robot: its wheels and sensors, its agent and node, and a controller that steers by TF while it has a permit."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Runs a script, and collects what the robots have driven on."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from math import dist
 from pathlib import Path

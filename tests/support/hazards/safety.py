@@ -1,7 +1,5 @@
 """Finds the stretches that a robot drives with a permit and a wrong pose, and its collisions with peers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import hypot
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Seeded random sequences of the events that happen to a team on an ordinary day."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The office with its team and anchors, and the ranges between them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import cache

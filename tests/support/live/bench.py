@@ -1,7 +1,5 @@
 """Agents on an in-memory network whose input the test supplies line by line."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

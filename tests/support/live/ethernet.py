@@ -1,7 +1,5 @@
 """A simulated Ethernet between network namespaces that loses and delays frames, for kernels without ``tc netem``."""
 
-from __future__ import annotations
-
 import heapq
 import os
 import select

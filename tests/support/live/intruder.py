@@ -1,7 +1,5 @@
 """A test peer without keys that receives a team's messages and sends forged ones."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator

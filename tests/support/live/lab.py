@@ -1,7 +1,5 @@
 """Agents that replay a log on an in-memory network, in simulated time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Produces the journal and the estimates of a robot that receives a log's measurements as if it ran live."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Real agent processes of stationary robots on loopback, for testing the monitor and doctor."""
 
-from __future__ import annotations
-
 import subprocess
 import threading
 import time

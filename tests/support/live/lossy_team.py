@@ -1,7 +1,5 @@
 """Scores the estimates of real agents on a lossy in-memory network."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -1,7 +1,5 @@
 """An in-memory network without loss or delay, for tests and benchmarks. ``faults`` can add both."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 

@@ -5,8 +5,6 @@
 An address with @FILE replaces the previous address as soon as that file exists, while the command is running.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import socket

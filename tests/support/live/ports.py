@@ -1,7 +1,5 @@
 """Hands out free loopback ports, so that tests in parallel processes never get the same one."""
 
-from __future__ import annotations
-
 import os
 import socket
 from itertools import cycle

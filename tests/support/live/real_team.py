@@ -1,7 +1,5 @@
 """Starts real agent processes and feeds them from the test, which can change the network while they run."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -5,8 +5,6 @@
 The line `free` on stdin frees the disk. All other lines are passed to the command.
 """
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Real agents on an in-memory network, in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A team of agents and an observer, in simulated time."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 from pathlib import Path

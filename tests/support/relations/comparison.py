@@ -1,7 +1,5 @@
 """Scores a team and its variants, and says which relations fail."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from math import hypot
 from typing import NamedTuple

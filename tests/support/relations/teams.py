@@ -1,7 +1,5 @@
 """Draws teams with random inputs. All their sensors are sound, and all that their logs declare is true."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import permutations
 from math import atan2

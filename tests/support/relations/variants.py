@@ -1,7 +1,5 @@
 """The variants of a team. Each function returns None if it does not apply to that team."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import fields, replace
 from functools import partial

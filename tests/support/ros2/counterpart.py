@@ -1,7 +1,5 @@
 """A second DDS implementation, Eclipse Cyclone DDS, against which the node's fallback without rclpy is tested."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import Any

@@ -1,7 +1,5 @@
 """Allocate ROS 2 domains, so that tests that run at the same time do not see each other."""
 
-from __future__ import annotations
-
 import os
 import socket
 from itertools import cycle

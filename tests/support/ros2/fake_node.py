@@ -1,7 +1,5 @@
 """A ROS 2 node that needs no network."""
 
-from __future__ import annotations
-
 import ast
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping

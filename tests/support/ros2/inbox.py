@@ -1,7 +1,5 @@
 """Wait for messages in tests."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

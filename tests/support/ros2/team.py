@@ -1,7 +1,5 @@
 """A simulated team of two robots for end-to-end tests of `dgorl ros2`."""
 
-from __future__ import annotations
-
 import subprocess
 import threading
 import time

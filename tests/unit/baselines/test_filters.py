@@ -1,7 +1,5 @@
 """The measurement Jacobians, odometry propagation and altimeter update of the filter baselines."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """GTSAM's fixed-lag smoother and DGORL give the same optimum and covariance on the same graph."""
 
-from __future__ import annotations
-
 import importlib.util
 import sys
 from collections.abc import Mapping

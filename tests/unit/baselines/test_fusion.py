@@ -1,7 +1,5 @@
 """Covariance intersection is never overconfident, and it matches its closed forms."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Baselines and calibration use the gyro in a log."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

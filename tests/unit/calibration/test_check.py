@@ -1,7 +1,5 @@
 """A replay tells whether fitted settings help."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

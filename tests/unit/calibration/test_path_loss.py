@@ -1,7 +1,5 @@
 """Path-loss fits to survey tables, outlier radios and invalid tables."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

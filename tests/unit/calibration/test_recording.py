@@ -1,7 +1,5 @@
 """Calibration recovers the known sensor parameters of simulated logs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Robust fits and their confidence intervals, compared with SciPy and over many seeds."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.optimize import nnls

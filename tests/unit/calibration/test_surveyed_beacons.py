@@ -1,7 +1,5 @@
 """The surveyed positions of beacons serve as their ground truth."""
 
-from __future__ import annotations
-
 from math import cos, dist, sin
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Calibration without ground truth."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

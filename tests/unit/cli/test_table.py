@@ -1,7 +1,5 @@
 """The summary of a run lists the peers that are not located, with a reason and a remedy."""
 
-from __future__ import annotations
-
 from io import StringIO
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tables fit narrow terminals without truncating names."""
 
-from __future__ import annotations
-
 from io import StringIO
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``dgorl bench`` measures the right work, and it distinguishes regressions from noise."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The compiler process ends when the thread, worker or program that started it ends."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

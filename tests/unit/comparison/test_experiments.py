@@ -1,7 +1,5 @@
 """The trials, cache, workers, claims and figures of the paper's experiment."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import suppress

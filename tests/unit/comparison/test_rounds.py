@@ -1,7 +1,5 @@
 """The convergence of the distributed methods, as plotted by ``dgorl paper``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Bootstrap intervals over trials, and NEES bands."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Every argument of the core is checked, and the error names it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

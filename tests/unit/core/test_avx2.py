@@ -1,7 +1,5 @@
 """The solver gives the same results with and without AVX2. `make test-aarch64` compares ARM with this machine."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The core's candidate poses, batched costs and evidence, compared with NumPy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from statistics import NormalDist

@@ -1,7 +1,5 @@
 """A program may end while a daemon thread computes in the core."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The residual, gradient, Gauss–Newton Hessian and exact Hessian of every factor in the core."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

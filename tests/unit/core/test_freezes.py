@@ -1,7 +1,5 @@
 """Odometry whose pose freezes or jumps is uncertain motion, and never a certain standstill."""
 
-from __future__ import annotations
-
 from random import Random
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Trajectory segments when odometry has gaps or jumps, or when old odometry is discarded."""
 
-from __future__ import annotations
-
 from random import Random
 
 import numpy as np

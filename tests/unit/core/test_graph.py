@@ -1,7 +1,5 @@
 """The core's optimum, covariance, marginalization, gauge and batches, compared with the reference implementation."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The covariance computed from the weights of a Cauchy kernel, compared with sampled errors."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The heavy tail of a radio's range offset moves the estimate only while measurements support that."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The accuracy and consistency of motion prediction for a robot whose odometry is late."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import replace

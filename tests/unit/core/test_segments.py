@@ -1,7 +1,5 @@
 """Trajectory segments: odometry preintegration, interpolation, gaps, and relative poses in the ego frame."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from typing import Any

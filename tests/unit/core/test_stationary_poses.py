@@ -1,7 +1,5 @@
 """Beacons share one pose across all slots. The resulting bordered matrix is compared with dense algebra."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

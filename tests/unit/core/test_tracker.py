@@ -1,7 +1,5 @@
 """The core's tracker: its derivatives, the merging of Gaussians, unobservable directions and its cache."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

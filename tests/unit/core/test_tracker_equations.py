@@ -118,7 +118,7 @@ def simulate(random):
     x = random.normal(DenseFilter().x, VARIANCES**0.5)
     poses = x[:9].reshape(3, 3)
     ranges = []
-    steps = np.array(list(map(real_step, REPORTED, x[CURVATURES:SHIFT])))
+    steps = np.array(list(map(real_step, REPORTED, x[CURVATURES:SHIFT], strict=True)))
     for _ in range(KEYFRAMES):
         for _ in range(2):
             poses = se2.compose(poses, random.normal(steps, Q.diagonal() ** 0.5))

@@ -1,7 +1,5 @@
 """The core's measurement tables and sliding windows, compared with Python lists and given invalid arguments."""
 
-from __future__ import annotations
-
 from math import inf
 
 import numpy as np

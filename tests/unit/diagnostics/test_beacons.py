@@ -1,7 +1,5 @@
 """The doctor reports wrong beacon positions and accepts correct ones."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Each finding about a log, a journal or the installation has an input that causes it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """An excerpt of a log takes the bias of a gyro from a real standstill."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

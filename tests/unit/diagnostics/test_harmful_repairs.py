@@ -1,7 +1,5 @@
 """The doctor names missing heights, and writes only repairs that are plausible and explain the ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The doctor reports ranges that contradict the robots' heights, and accepts planar teams."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

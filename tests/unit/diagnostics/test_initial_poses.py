@@ -1,7 +1,5 @@
 """Initial poses are compared with the first ranges."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import dist, pi
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Misspelled robot names in settings and tables are reported with the likely spelling."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

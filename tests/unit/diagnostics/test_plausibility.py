@@ -1,7 +1,5 @@
 """The doctor reports wrong units and clock steps, and reports nothing for a clean log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path

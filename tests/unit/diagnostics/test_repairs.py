@@ -1,7 +1,5 @@
 """The doctor finds installation mistakes by trying their repairs, and its settings make the data fit."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

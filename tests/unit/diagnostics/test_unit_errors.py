@@ -1,7 +1,5 @@
 """The doctor names common unit and sign errors, and the settings that it suggests make the log usable."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace

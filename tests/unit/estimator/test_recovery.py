@@ -1,7 +1,5 @@
 """An internal error costs the poses of the affected robots for a while, but never ends a run."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

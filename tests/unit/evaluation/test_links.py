@@ -1,7 +1,5 @@
 """The residual statistics of links."""
 
-from __future__ import annotations
-
 import csv
 import json
 from pathlib import Path

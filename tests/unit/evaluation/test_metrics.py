@@ -1,7 +1,5 @@
 """Records and metrics on small cases with known values."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The result files have the documented formats and read back exactly."""
 
-from __future__ import annotations
-
 import csv
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The rows of calibration.csv and the messages about online calibration."""
 
-from __future__ import annotations
-
 import csv
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Reading the relative poses of a result folder for export."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

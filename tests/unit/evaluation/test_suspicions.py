@@ -1,7 +1,5 @@
 """A run warns of a faulty robot only if the suspicion was not cleared."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The guard's promises for single estimates, and for scripted encounters without an estimator."""
 
-from __future__ import annotations
-
 from cmath import rect
 from dataclasses import replace
 from math import hypot, inf, nan, pi

@@ -1,7 +1,5 @@
 """Every YAML reader refuses anchors and aliases, and reports any error with its file and line."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

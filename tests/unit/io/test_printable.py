@@ -1,7 +1,5 @@
 """External text is always escaped before it reaches a terminal, a log or a page."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

@@ -1,7 +1,5 @@
 """Reading, validating and hashing the team file of a live team."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

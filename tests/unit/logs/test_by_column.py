@@ -1,7 +1,5 @@
 """Reading by column gives the same logs, reports and errors as reading row by row."""
 
-from __future__ import annotations
-
 import pickle
 import random
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A clock that wraps, restarts or is rounded is refused, whereas rows that are only out of order are sorted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

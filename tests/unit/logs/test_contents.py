@@ -1,7 +1,5 @@
 """The readers return the right values, frames, epochs, initial poses and order, and keep ground truth apart."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from math import cos, pi
 from pathlib import Path

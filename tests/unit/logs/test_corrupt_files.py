@@ -1,7 +1,5 @@
 """A corrupt line in any format raises an error that gives the file, the line and the cause."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Identical rows count once in every format, and different rows with one timestamp are kept apart."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

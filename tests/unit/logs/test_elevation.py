@@ -1,7 +1,5 @@
 """Elevation maps and altitudes are simulated, written and read correctly, and invalid ones are refused."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import replace
 from pathlib import Path

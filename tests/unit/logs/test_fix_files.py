@@ -1,7 +1,5 @@
 """Log folders, MCAP files, recordings and bags hold fixes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import nan, pi
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A log folder gives the same measurements in each of the forms in which tools save it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from math import cos, degrees, sin
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A twist without an end time is held until the next row. Missing rows give the same gaps as explicit intervals do."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -1,7 +1,5 @@
 """Reading a log does not harm the program that reads it."""
 
-from __future__ import annotations
-
 import gc
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The NLOS probability of a range survives every way in and out, and ranges without one are stored as before."""
 
-from __future__ import annotations
-
 from math import nan
 from pathlib import Path
 

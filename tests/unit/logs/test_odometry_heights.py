@@ -1,7 +1,5 @@
 """The z of odometry becomes a height in tables, bags and the node alike, and that of ground truth is kept."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """PX4's tables and ULog files are converted from NED axes, so that the team is not mirrored."""
 
-from __future__ import annotations
-
 import struct
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The readers return the known contents of public recordings. The tests are skipped if the data are absent."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import islice
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Timestamps that are on different clocks are refused with their file and line, in every format."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from pathlib import Path
 

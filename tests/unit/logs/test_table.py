@@ -1,11 +1,9 @@
 """The table reader returns the same values however a table is saved, and names the line of anything corrupt."""
 
-from __future__ import annotations
-
 import csv
 import io
 from contextlib import suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -130,9 +128,7 @@ def test_other_spellings_of_one_row(text: str) -> None:
     ],
 )
 def test_dates_become_unix_time(date: str) -> None:
-    assert read(f"{HEADER}{date},a,b,3\n").values("t") == [
-        datetime(2024, 1, 31, 12, tzinfo=timezone.utc).timestamp() + 0.25
-    ]
+    assert read(f"{HEADER}{date},a,b,3\n").values("t") == [datetime(2024, 1, 31, 12, tzinfo=UTC).timestamp() + 0.25]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])

@@ -1,7 +1,5 @@
 """The tables of tags among anchors are read without further declarations."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

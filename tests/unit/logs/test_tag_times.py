@@ -1,7 +1,5 @@
 """The unit of time is found in a log without odometry, and times of day need no colons."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import cos, dist, sin
 from pathlib import Path

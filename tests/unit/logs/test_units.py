@@ -1,7 +1,5 @@
 """Timestamps in ms, µs or ns are converted or reported, and impossible positions are refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from math import pi

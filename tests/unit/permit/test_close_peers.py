@@ -1,7 +1,5 @@
 """A robot stops at a short range that no located peer explains, and that stop ends in a creep."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import groupby
 from types import SimpleNamespace

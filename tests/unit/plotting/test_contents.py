@@ -1,7 +1,5 @@
 """The report's data match the records of the run."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import replace

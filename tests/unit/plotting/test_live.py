@@ -1,7 +1,5 @@
 """The map of a single estimate: its frame, labels and candidate poses."""
 
-from __future__ import annotations
-
 from math import pi
 
 import numpy as np

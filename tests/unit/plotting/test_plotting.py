@@ -1,7 +1,5 @@
 """Figures can be drawn without a display, with or without ground truth and a world frame."""
 
-from __future__ import annotations
-
 import builtins
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The figure of the online sensor calibration."""
 
-from __future__ import annotations
-
 from itertools import combinations
 from pathlib import Path
 

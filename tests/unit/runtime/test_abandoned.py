@@ -1,7 +1,5 @@
 """A command skips the interpreter's shutdown only while an abandoned thread runs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

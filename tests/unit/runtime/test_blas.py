@@ -1,7 +1,5 @@
 """The estimator runs BLAS on one thread, and leaves the program's own setting as it was."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A deferred field is computed once, only when it is read, and otherwise behaves like any other field."""
 
-from __future__ import annotations
-
 import copy
 import pickle
 from dataclasses import FrozenInstanceError, asdict, replace

@@ -1,7 +1,5 @@
 """Tests of stage timing and stop signals."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The setting ``corrections`` undoes wrong timestamps, signs and names, and bad entries get a clear error."""
 
-from __future__ import annotations
-
 from dataclasses import astuple
 from pathlib import Path
 from typing import Any

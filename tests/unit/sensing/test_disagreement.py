@@ -1,7 +1,5 @@
 """If two sensors disagree about a turn and nothing settles it, the stated σ of the heading covers the error."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import sqrt
 

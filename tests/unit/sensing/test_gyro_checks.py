@@ -1,7 +1,5 @@
 """A faulty gyro is corrected or left out, and a good one stays in use beside faulty wheels, on every way in."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """A sway is a lift, a threshold is none, and every lift ends."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from math import cos, inf, pi, sin

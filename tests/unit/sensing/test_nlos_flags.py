@@ -1,7 +1,5 @@
 """An NLOS flag that is always set is ignored and named."""
 
-from __future__ import annotations
-
 from dgorl import Range
 from dgorl.sensing.nlos_flags import FlagCheck, without_stuck_flags
 

@@ -1,7 +1,5 @@
 """Two trajectories are aligned by the ranges between them, wherever their frames lie."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

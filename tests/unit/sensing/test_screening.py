@@ -1,7 +1,5 @@
 """Invalid values are left out, and values that merely look odd are kept."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Poses and twists become odometry, from the form that is right."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """A random walk turns back at the border no faster than the estimator accepts."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The noise, range, reciprocity, correlation and NLOS errors of simulated radios."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import defaultdict
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Racks block exactly the links that pass through them, and the robots drive around them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Realistic routes and sensor errors have the geometry and statistics that the scenario asks for."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Simulated shifts have errands, a break in the docks, robots that are switched off, and rows of racks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The motion model, random streams and options of the simulator."""
 
-from __future__ import annotations
-
 import dataclasses
 from math import pi, radians
 from typing import Any

@@ -1,7 +1,5 @@
 """The calibration of a whole log combines evidence, and keeps the configured values until it contradicts them."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The poses in the team frame agree with the smoothed relative poses."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The geometric observability test, on degenerate motions and against finite differences."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The information-based observability test: its linear algebra, its debiasing and its discriminating power."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

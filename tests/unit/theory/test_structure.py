@@ -1,7 +1,5 @@
 """The structural observability test."""
 
-from __future__ import annotations
-
 from itertools import combinations, product
 
 import numpy as np

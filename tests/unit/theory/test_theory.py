@@ -1,7 +1,5 @@
 """The corrections to the paper on hardness, candidate graphs and the convergence of damped steps."""
 
-from __future__ import annotations
-
 from itertools import combinations, pairwise
 
 import numpy as np

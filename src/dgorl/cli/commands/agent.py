@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf, isfinite
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Literal, TypeVar
+from typing import TYPE_CHECKING, Annotated, Literal
 
 from tyro.conf import arg
 
@@ -80,9 +80,6 @@ class Options(RobotOptions):
     """JSON file with network faults to simulate, as `dgorl fleet` writes it."""
 
 
-T = TypeVar("T", bound=RobotOptions)
-
-
 def start(arguments: Sequence[str]) -> None:
     """Run the agent until it receives SIGTERM or SIGINT."""
     options = parse_robot_options(Options, "agent", __doc__, arguments)
@@ -95,7 +92,7 @@ def start(arguments: Sequence[str]) -> None:
     run_robot(options, run_agent)
 
 
-def parse_robot_options(
+def parse_robot_options[T: RobotOptions](
     options: type[T], command: str, description: str | None, arguments: Sequence[str], default: T | None = None
 ) -> T:
     """Parse a robot's command line. A usage error is logged as JSON, like everything else on the agent's stderr."""

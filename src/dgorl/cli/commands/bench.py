@@ -6,8 +6,6 @@ Examples:
   dgorl bench --quick --peers none --instructions --gate
 """
 
-from __future__ import annotations
-
 import platform
 from collections.abc import Mapping, Sequence
 from contextlib import closing

@@ -5,8 +5,6 @@ Examples:
   dgorl run logs/field --config lab.yaml
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace

@@ -6,8 +6,6 @@ Examples:
   dgorl config --json
 """
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 import json

@@ -6,8 +6,6 @@ Examples:
   dgorl convert hall.yaml maps/hall --to nav2
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated

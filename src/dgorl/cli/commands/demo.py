@@ -7,8 +7,6 @@ Examples:
   dgorl demo --log logs/lab
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 

@@ -6,8 +6,6 @@ Examples:
   dgorl doctor --team team.yaml
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter
 from collections.abc import Iterator, Sequence

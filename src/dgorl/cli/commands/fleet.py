@@ -6,8 +6,6 @@ Examples:
   dgorl fleet logs/lab --rate 2 --kill r3@25 --join r3@30 -o out/lab-live
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import shutil

@@ -6,8 +6,6 @@ Examples:
   dgorl inspect recording.mcap --topic-map topics.yaml
 """
 
-from __future__ import annotations
-
 import dataclasses
 from dataclasses import dataclass
 from pathlib import Path

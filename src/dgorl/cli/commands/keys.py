@@ -6,8 +6,6 @@ Examples:
   dgorl keys --watcher laptop
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated

@@ -7,8 +7,6 @@ Examples:
   dgorl monitor --team team.yaml --robot r1 --viewer
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from dataclasses import dataclass

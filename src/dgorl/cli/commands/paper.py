@@ -5,8 +5,6 @@ Examples:
   dgorl paper -o out/paper --trials 40 --sweep
 """
 
-from __future__ import annotations
-
 import os
 import platform
 from collections.abc import Sequence

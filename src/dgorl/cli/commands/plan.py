@@ -5,8 +5,6 @@ Examples:
   dgorl plan --floor hall.yaml --robot-radius 0.3 --goals "3,2 25,16 12,9" --anchor-height 2
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import AbstractContextManager

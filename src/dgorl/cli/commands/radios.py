@@ -7,8 +7,6 @@ Examples:
   dgorl radios recording.mcap --floor hall.yaml --walls heavy --anchors 8 -o logs/with_anchors
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

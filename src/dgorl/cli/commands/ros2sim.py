@@ -9,8 +9,6 @@ Examples:
   dgorl ros2sim --out sim --domains 11 12 13
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack, closing

@@ -7,8 +7,6 @@ Examples:
   dgorl run logs/lab --smooth
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated

@@ -7,8 +7,6 @@ Examples:
   dgorl simulate --floor hall.yaml --anchors 4 --sensors range --gyro --steps 600 -o logs/hall
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Implement ``dgorl --install-completion`` and ``dgorl --print-completion``."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Mapping

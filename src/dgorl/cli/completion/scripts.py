@@ -1,7 +1,5 @@
 """Generate shell completion scripts with tyro."""
 
-from __future__ import annotations
-
 import io
 import re
 from collections.abc import Mapping

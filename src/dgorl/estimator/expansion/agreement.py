@@ -1,7 +1,5 @@
 """Comparison of hypotheses: which optima are duplicates, and which relative poses are known well enough to accept."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import repeat
 from typing import NamedTuple

@@ -7,8 +7,6 @@ paths are straight, the mirror image of the best optimum fits equally well. It g
 the coarse one can miss it among blocked links.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import combinations

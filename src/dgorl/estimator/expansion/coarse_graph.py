@@ -5,8 +5,6 @@ shape given by odometry, and each measurement is attached to the preceding coars
 here, and only the best distinct ones are optimized on the full graph.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Any
 

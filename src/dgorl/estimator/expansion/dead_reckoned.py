@@ -5,8 +5,6 @@ flip ambiguity, whose two solutions differ in heading or position. It also gives
 during the merge.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import log, pi, tau

@@ -25,8 +25,6 @@ A set whose graph leaves a pose undetermined is skipped at this checkpoint, and 
 Between checkpoints, ``propagation`` propagates the hypotheses to the time of each update.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import inf

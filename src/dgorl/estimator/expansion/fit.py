@@ -1,7 +1,5 @@
 """Whether a hypothesis explains the data. Verification corrects a wrong one, so this only looks for faulty robots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

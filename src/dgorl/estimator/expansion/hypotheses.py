@@ -1,7 +1,5 @@
 """Hypothesis sets: the possible arrangements of robots that measure each other but are not localized yet."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ Its graph holds every measurement since its first keyframe, and each hypothesis 
 weak prior Π between the groups keeps the probability mass of each optimum finite.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -4,8 +4,6 @@ Distances between stationary robots say nothing about the direction in which eac
 find more than it found before, so it is skipped until the ERPMG of stage 1 has an edge between two of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from math import floor

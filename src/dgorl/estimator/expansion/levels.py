@@ -4,8 +4,6 @@ A range changes with the square of a difference in height, so no linearization l
 The search is therefore repeated with a robot high above and far below the others, and with a wide prior of its offset.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter

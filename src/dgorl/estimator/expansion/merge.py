@@ -1,7 +1,5 @@
 """Merges components into one factor graph once the hypotheses have confirmed their relative poses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

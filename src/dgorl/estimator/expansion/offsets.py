@@ -5,8 +5,6 @@ wherever the geometry hides the offset, as in a column. It therefore wins only b
 cannot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import hypot, tanh

@@ -5,8 +5,6 @@ one. These parameters are therefore variables of the graph on which hypotheses a
 its factors linearly. Only confirmed robots narrow their prior, so that no doubtful solution prejudices a hypothesis.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -6,8 +6,6 @@ component is represented by its segments with the most measurements to the other
 parts become components, which later checkpoints merge in turn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Propagates pose hypotheses by odometry: to the next checkpoint, dropping old poses, or to the current time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import numpy as np

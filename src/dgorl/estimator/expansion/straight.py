@@ -1,7 +1,5 @@
 """Detection of straight-line motion. If every robot drives straight, the team's mirror image fits equally well."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import sqrt
 

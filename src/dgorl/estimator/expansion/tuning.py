@@ -1,7 +1,5 @@
 """The tuning values of the expansion, from candidate poses to the acceptance of a hypothesis."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

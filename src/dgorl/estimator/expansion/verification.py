@@ -6,8 +6,6 @@ lower cost and fits the data. If the recent data cannot tell, as on a straight r
 tracked solution stands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from enum import Enum, auto

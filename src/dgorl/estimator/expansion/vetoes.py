@@ -1,7 +1,5 @@
 """The reasons for which the search does not merge robots that measure each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """Connected components of an undirected graph."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import numpy as np

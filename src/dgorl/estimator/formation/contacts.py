@@ -1,7 +1,5 @@
 """Counts the measurements between pairs of trajectory segments, and finds the components that they connect."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from math import inf

@@ -20,12 +20,9 @@ Stage 2 expands together the components that the measurement graph connects (``c
 only while the ERPMG has an edge between them (``expansion.idle``). The result is reported as ``estimate.formation``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass
 from itertools import chain
-from typing import Generic, TypeVar
 
 from dgorl.estimate import FormationEdge, TeamFormation
 from dgorl.estimator.formation.connectivity import component_labels
@@ -34,17 +31,15 @@ from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.view import MeasurementView
 
-Vertex = TypeVar("Vertex", str, SegmentKey)
-"""A graph vertex, which is the name of a robot or component, or the key of a trajectory segment."""
-
 DEFAULT_WEIGHT_M = 1.0
 """The weight of an edge without a known range. Every edge needs a positive weight."""
 
 
 @dataclass(frozen=True, eq=False)
-class Rpmg(Generic[Vertex]):
+class Rpmg[Vertex: (str, SegmentKey)]:
     """The relative position measurement graph, the paper's G = (V, E, A).
 
+    A vertex is the name of a robot or component, or the key of a trajectory segment.
     The vertices ``names`` and the ``edges`` are sorted. Each edge has a positive weight in meters.
     """
 
@@ -59,7 +54,9 @@ class Rpmg(Generic[Vertex]):
         return tuple(tuple(name for name in row if home[row[name]] == k) for k in sorted(set(home)))
 
 
-def rpmg(found: Mapping[tuple[Vertex, Vertex], Contact], names: Iterable[Vertex] = ()) -> Rpmg[Vertex]:
+def rpmg[Vertex: (str, SegmentKey)](
+    found: Mapping[tuple[Vertex, Vertex], Contact], names: Iterable[Vertex] = ()
+) -> Rpmg[Vertex]:
     """Build the relative position measurement graph from a summary of each robot pair's measurements.
 
     Each edge is weighted by the pair's median range. ``names`` adds vertices that have no measurements.
@@ -69,7 +66,7 @@ def rpmg(found: Mapping[tuple[Vertex, Vertex], Contact], names: Iterable[Vertex]
     return Rpmg(tuple(sorted(vertices)), dict(sorted(weights.items())))
 
 
-def erpmg(graph: Rpmg[Vertex], moving: Set[Vertex]) -> Rpmg[Vertex]:
+def erpmg[Vertex: (str, SegmentKey)](graph: Rpmg[Vertex], moving: Set[Vertex]) -> Rpmg[Vertex]:
     """Run the paper's Algorithm 1, and return its G_E, which has only the edges with a ``moving`` robot."""
     return Rpmg(graph.names, {edge: weight for edge, weight in graph.edges.items() if not moving.isdisjoint(edge)})
 

@@ -15,8 +15,6 @@ depends only on the accepted measurements, the ego, the checkpoint time and the 
 and a restart therefore all lead to the same choice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from dgorl.estimator.formation.contacts import Contact, contacts

@@ -4,8 +4,6 @@ Two robots with the same velocity keep their distance whatever the bearing betwe
 observe that bearing.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The tuning values of graph formation and of the observability tests."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

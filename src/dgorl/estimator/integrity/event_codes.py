@@ -1,7 +1,5 @@
 """The causes and results of the events about sources and world poses. Stored pickles hold their values."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

@@ -4,8 +4,6 @@ A *source* is a robot whose own fixes support its pose. They cannot validate tha
 have their poses from it. A source is *validated* by the walls, or by ranges that tie it to anchors or another source.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from dgorl.estimate import Witness

@@ -4,8 +4,6 @@ A finding counts until the pose jumps, or until the robot has traveled so far th
 answer. A parked robot keeps its findings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum

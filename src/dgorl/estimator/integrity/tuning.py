@@ -1,7 +1,5 @@
 """How far a robot travels before its odometry could have changed what a witness has found."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

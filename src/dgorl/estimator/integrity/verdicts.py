@@ -1,7 +1,5 @@
 """The one table that maps the record of a world pose to its status, and to what is given up. The manual prints it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from dgorl.estimate import Witness, WorldStatus

@@ -1,7 +1,5 @@
 """Turns the tracker's tests of the fixes and the ranges into findings. The tracker renews them at every update."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Set
 from math import inf
 from typing import NamedTuple

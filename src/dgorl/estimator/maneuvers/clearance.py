@@ -5,8 +5,6 @@ only a distance, and it is enough for robots that are far apart. Closer robots k
 shows that they stay apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from math import hypot, inf
 

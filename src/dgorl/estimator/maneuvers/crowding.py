@@ -4,8 +4,6 @@ They take turns. One creeps straight while the others stand, so that the changes
 of the ranges on its positions says whether forward or backward leads away, long before it has covered the gap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import copysign, sqrt
 

@@ -4,8 +4,6 @@ Each link's relative pose is represented by sample poses: its hypotheses, and si
 directions. A good pair of arcs makes the samples predict different ranges, so that the measurements tell them apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import cycle
 from math import radians

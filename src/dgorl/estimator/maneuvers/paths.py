@@ -1,7 +1,5 @@
 """The paths that twists produce, and the distances between robots along them. Positions are complex numbers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from typing import NamedTuple

@@ -6,8 +6,6 @@ until the next checkpoint is used, so a controller that applies the latest maneu
 An update only copies the inputs. The plan and the maneuvers are computed when somebody reads them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """Keeps the arcs that start a team within ``maneuvers.radius`` of where each robot was switched on."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl import se2

@@ -4,8 +4,6 @@ Two robots that both drive back along their paths return to the distance that th
 relative pose is, so it needs no hypothesis.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

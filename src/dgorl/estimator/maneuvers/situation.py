@@ -1,7 +1,5 @@
 """What the planner knows about the team at one time. Nothing here depends on which robot asks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from math import exp, hypot, inf

@@ -1,7 +1,5 @@
 """The tuning values of the maneuver planner."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

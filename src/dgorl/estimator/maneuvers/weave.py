@@ -4,8 +4,6 @@ Ranges do not observe the rotation of a rigid formation. If one robot leaves its
 rotation δ changes that range by s δ. A weave takes one robot out of its slot and back within one plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from math import floor, inf
 from typing import NamedTuple

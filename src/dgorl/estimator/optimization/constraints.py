@@ -7,8 +7,6 @@ The module ``graph.limits`` builds the constraints from the settings, and ``lagr
 them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Adapter for g2o, the solver that the paper uses. Each factor becomes a g2opy edge that is evaluated in Python."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

@@ -4,8 +4,6 @@ GTSAM's built-in between and range factors would give a different optimum. They 
 not support offsets, heights or one-sided kernels.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

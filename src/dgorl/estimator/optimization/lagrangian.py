@@ -11,8 +11,6 @@ stable for any ρ, and the penalty gives a minimum where L alone has only a sadd
 sided range factor, so any solver can find this minimum.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

@@ -8,8 +8,6 @@ A robust residual becomes r·√(ρ(s)/s) with s = |r|², and its Jacobian is ex
 prior ½ δᵀHδ + gᵀδ becomes ½ |Lδ + b|² minus a constant, where LᵀL = H and Lᵀb = g.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

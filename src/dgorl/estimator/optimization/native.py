@@ -1,7 +1,5 @@
 """The default solver, which passes the arrays of a problem to the C++ core."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import get_args
 

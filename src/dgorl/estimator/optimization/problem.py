@@ -4,11 +4,9 @@ Poses are indexed 0…N−1, and each factor lists the indices of the poses that
 in the frame of its keyframe pose. It combines the odometry since that keyframe with the antenna position.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -138,10 +136,7 @@ class Problem:
         return i[rows], j[rows], delta[rows], information[rows]
 
 
-Factors = TypeVar("Factors", Scalars, RelativePoses)
-
-
-def select_factors(factors: Factors, rows: NDArray[np.bool_]) -> Factors:
+def select_factors[Factors: (Scalars, RelativePoses)](factors: Factors, rows: NDArray[np.bool_]) -> Factors:
     """Return the factors that the Boolean mask ``rows`` (M,) selects."""
     columns: dict[str, Any] = {name: v[rows] for name, v in vars(factors).items() if isinstance(v, np.ndarray)}
     return replace(factors, **columns)

@@ -5,8 +5,6 @@ measurement implies a longer distance than the estimate. This happens when a ran
 One-sided robust kernels act only on negative errors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from types import MappingProxyType

@@ -27,8 +27,6 @@ repeatedly, with an additional one-sided range factor for each nearly active con
 The Hessian is block tridiagonal, so a step of the core costs O(K n³) for K keyframes of n robots.
 """
 
-from __future__ import annotations
-
 from dgorl.configuration import Solver
 from dgorl.estimator.optimization import native
 from dgorl.estimator.optimization.problem import Indices, Problem, Solution

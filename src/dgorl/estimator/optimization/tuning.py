@@ -1,7 +1,5 @@
 """The tuning values of the solvers and of the augmented Lagrangian."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

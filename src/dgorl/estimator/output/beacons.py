@@ -1,7 +1,5 @@
 """Beacons in an estimate: they have a position but no heading."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

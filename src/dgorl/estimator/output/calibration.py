@@ -1,7 +1,5 @@
 """The estimated calibration and noise of a checkpoint, in the units that users see."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf, sqrt
 

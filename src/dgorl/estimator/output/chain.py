@@ -15,8 +15,6 @@ covariance of two random vectors with unknown but constrained cross-correlation"
 to the position error that its step causes at the peer, so standard deviations add up instead of variances.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from heapq import heappop, heappush
 from itertools import count

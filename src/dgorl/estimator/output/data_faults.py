@@ -1,7 +1,5 @@
 """Reasons for not locating a peer that come from faulty input data: odometry gaps, jumps and mismatched clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 

@@ -4,8 +4,6 @@ A prediction must not read the store, which another thread may be changing. Each
 every trajectory, and the newer odometry is integrated in a trajectory of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property, lru_cache
 from math import cos, dist, exp, expm1, inf, remainder, sin, tau

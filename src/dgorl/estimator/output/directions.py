@@ -1,7 +1,5 @@
 """Describes which parts of a peer's pose are uncertain, for the field ``reason`` of its estimate."""
 
-from __future__ import annotations
-
 from math import atan2
 
 import numpy as np

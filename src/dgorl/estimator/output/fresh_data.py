@@ -1,7 +1,5 @@
 """The newest ranges and odometry of each robot, which need no pose and which a prediction renews between updates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import exp, hypot, isfinite

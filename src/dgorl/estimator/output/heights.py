@@ -1,7 +1,5 @@
 """The height of a peer above the ego, from the heights that both report and from their offsets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from math import sqrt

@@ -5,8 +5,6 @@ The estimate at the end of the reference's odometry gives every robot that it tr
 from a cached checkpoint when it is first needed, so it does not depend on the times of earlier updates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from math import floor, inf
@@ -68,7 +66,7 @@ class _Path(NamedTuple):
         count = len(self.poses)
         spans = [core] * count, [self.keyframe] * count, [keyframe] * count
         deltas, information = _core.odometry(*spans, self.calibrations)
-        chains = list(map(_core.chain, self.poses, np.split(deltas, count)))
+        chains = list(map(_core.chain, self.poses, np.split(deltas, count), strict=True))
         steps = self.factors * np.linalg.inv(information[: keyframe - self.keyframe])
         # A running sum has the same rounding wherever a path is split.
         noise = np.cumsum([self.noise, *move_covariance(steps, se2.inverse(chains[0][1:]))], axis=0)[-1]

@@ -1,7 +1,5 @@
 """Describes suggested robot motions in words, for the advice that an estimate gives on how to locate a peer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from dgorl.estimate import Blocked, Maneuver

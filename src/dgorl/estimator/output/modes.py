@@ -1,7 +1,5 @@
 """Merges hypotheses that put a peer at the same pose into modes, and calibrates their published probabilities."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import atan2, hypot, pi, sqrt

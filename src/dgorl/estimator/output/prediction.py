@@ -1,7 +1,5 @@
 """Relative velocities, and the cheap prediction of an estimate to a later time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
@@ -220,7 +218,7 @@ def _propagate(peers: Sequence[_Moving], own: ReckonedMotion) -> Iterator[Relati
     noises = np.array([step.noise for step in steps])
     moved = se2.between(own.motion, se2.compose(poses, motions))
     grown = move_covariance(tangents, motions) + move_covariance(own.noise, moved) + noises
-    return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown)
+    return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown, strict=True)
 
 
 def _without_replaced_noise(

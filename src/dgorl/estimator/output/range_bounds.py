@@ -1,7 +1,5 @@
 """Bounds on the distance between two robots that follow from their newest ranges alone, without any pose."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import exp, hypot, sqrt
 

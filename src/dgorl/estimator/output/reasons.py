@@ -1,7 +1,5 @@
 """The text for each reason code. Decisions are made on codes and data; this module only puts them into words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

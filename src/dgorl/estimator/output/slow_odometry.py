@@ -4,8 +4,6 @@ Between two steps a robot may have turned, which would move all its peers in its
 describes a time that its odometry covers. A live robot goes back to its newest step, and a replay waits for the next.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The status of a located peer, which follows from its covariance alone."""
 
-from __future__ import annotations
-
 from math import degrees, hypot, isfinite, radians, sqrt
 from typing import NamedTuple
 

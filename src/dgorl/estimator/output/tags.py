@@ -1,7 +1,5 @@
 """The estimate of a tag, which is a radio that is located without odometry."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Set
 from math import inf

@@ -8,8 +8,6 @@ A live robot that joins late lacks the odometry since the origin, and the known 
 ``FramePose``: the reference's pose in its odometry frame, or the world pose of any robot that knows its own.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The state of the team at one time, independent of the observing robot, and the paper's optimized graph G_o."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType

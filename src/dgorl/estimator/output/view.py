@@ -1,7 +1,5 @@
 """The team as one robot sees it. The frame of that robot, the ego, is applied only here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import cached_property, partial

@@ -1,7 +1,5 @@
 """Propagates the candidates of Monte Carlo localization from their checkpoint to an update."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The search needs two checkpoints to merge a robot with the world. Until then, a 
 multilateration. That position is only reported, and never enters the estimator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import combinations

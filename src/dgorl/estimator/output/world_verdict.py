@@ -1,7 +1,5 @@
 """The verdict on a robot's world pose. Every output that says whether that pose may be driven on reads it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from math import sqrt
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The tags in the world frame, which surveyed beacons define. This view needs no robot."""
 
-from __future__ import annotations
-
 from functools import partial
 from math import inf, sqrt
 

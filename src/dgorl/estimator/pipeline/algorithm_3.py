@@ -5,8 +5,6 @@ and computed again with the same result. Tracking comes before expansion, becaus
 new robots relative to those that are already localized.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from dgorl.estimator.events import collect_events

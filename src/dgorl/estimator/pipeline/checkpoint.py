@@ -1,7 +1,5 @@
 """The state of the team's estimate at a checkpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from math import inf

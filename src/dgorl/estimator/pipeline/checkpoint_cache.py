@@ -4,8 +4,6 @@ The checkpoint at time g follows from the one at g − 5 s and from the measurem
 pure function of the accepted measurements. A late measurement only invalidates the cache from its timestamp on.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import ceil, inf, nextafter
 

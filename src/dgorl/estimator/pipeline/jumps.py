@@ -1,7 +1,5 @@
 """Counts how often each relative pose has jumped. The tracker counts its own jumps, and the search adds more."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Removes robots from a checkpoint, together with whatever their evidence has made worthless."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import replace
 

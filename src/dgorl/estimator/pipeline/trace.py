@@ -1,7 +1,5 @@
 """A trace holds each link's innovations and the weights of all hypotheses. It costs nothing unless it is collected."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar

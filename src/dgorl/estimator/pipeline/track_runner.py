@@ -1,7 +1,5 @@
 """Runs the tracks of a checkpoint to a later time, and merges the components that relative poses link."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from math import floor, inf, nextafter

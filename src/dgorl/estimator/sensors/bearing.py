@@ -1,7 +1,5 @@
 """The calibration parameter of bearings: the angle by which the sensor is mounted off the robot's x axis."""
 
-from __future__ import annotations
-
 from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 
 PARAMETERS = {"bearing_offset": ParameterModel(settings=("bearings.offset",))}

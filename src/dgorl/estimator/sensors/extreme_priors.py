@@ -1,7 +1,5 @@
 """Reports a numerical failure of the estimator as a configuration error if extreme priors explain it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 

@@ -1,7 +1,5 @@
 """The prior of the mount of a source of fixes. The tracker estimates that mount and the source's delay."""
 
-from __future__ import annotations
-
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.measurements import Fix

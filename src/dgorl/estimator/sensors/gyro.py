@@ -4,8 +4,6 @@ A live robot fuses its gyro before broadcasting, and sends no extra data. ``dgor
 be trusted.
 """
 
-from __future__ import annotations
-
 import cmath
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict

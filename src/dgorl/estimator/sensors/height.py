@@ -1,7 +1,5 @@
 """The calibration parameter of heights. ``cpp/dgorl/tracking/height_offsets.hpp`` explains how it is tracked."""
 
-from __future__ import annotations
-
 from dgorl.estimator.sensors.parameter import ParameterModel
 
 HEIGHT_OFFSET = "height_offset"

@@ -1,7 +1,5 @@
 """The measurements that tests have rejected, and that factor graphs therefore omit."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

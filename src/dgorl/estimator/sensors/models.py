@@ -4,8 +4,6 @@ Calibration parameters are unknowns of the estimate, as poses are. This module c
 values to measurements. The package ``calibration`` estimates them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace

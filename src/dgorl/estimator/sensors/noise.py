@@ -1,7 +1,5 @@
 """The estimated noise of the measurements and of the odometry."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

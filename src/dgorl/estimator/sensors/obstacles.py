@@ -1,7 +1,5 @@
 """The obstacles of a site, and their calibration parameter. ``cpp/dgorl/obstacles/site.hpp`` holds the model."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from dgorl import _core

@@ -1,7 +1,5 @@
 """Odometry: its calibration parameters, and the noise model of each odometry type."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from math import inf

@@ -3,8 +3,6 @@
 The tracker finds them. Every factor graph then corrects the odometry by them, so that no other part judges the wheels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

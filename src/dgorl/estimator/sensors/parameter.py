@@ -1,7 +1,5 @@
 """How a sensor module describes its calibration parameters."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

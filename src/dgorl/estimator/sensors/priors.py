@@ -3,8 +3,6 @@
 The tracker, the search, the smoother and the doctor all read theirs here.
 """
 
-from __future__ import annotations
-
 from math import hypot, sqrt
 from typing import NamedTuple
 

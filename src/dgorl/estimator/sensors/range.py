@@ -1,7 +1,5 @@
 """The calibration parameters of ranges, such as those of UWB radios. The core's link model handles NLOS."""
 
-from __future__ import annotations
-
 from dgorl.estimator.sensors.parameter import Offset, Parameter, ParameterModel
 
 PARAMETERS = {

@@ -5,8 +5,6 @@ Their standard deviations start at 3 dB and 5 dB, and the tracker estimates them
 of correlated values instead.
 """
 
-from __future__ import annotations
-
 from dgorl.estimator.sensors.parameter import Offset, Parameter, ParameterModel
 
 _PATH_LOSS = ParameterModel(group="path_loss", settings=("radio.rssi_at_1m_dbm", "radio.path_loss_exponent"))

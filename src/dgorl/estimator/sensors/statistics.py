@@ -9,8 +9,6 @@ A value is a standard deviation unless its name says otherwise. A scale is a nat
 is a negative log probability in nats. A noise is a random walk, per √m, per √s or as its text says.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 

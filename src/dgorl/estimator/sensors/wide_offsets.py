@@ -3,8 +3,6 @@
 They become the mean of the prior, in the search and in the tracker. ``expansion.offsets`` finds them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """What is known about a robot for the times in which its odometry is missing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from math import inf
 

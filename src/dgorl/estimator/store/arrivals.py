@@ -1,7 +1,5 @@
 """The measurements that were added to a team and have not reached its measurement store yet."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Synthetic odometry for beacons, which report zero motion while a robot has odometry or they measure a tag."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

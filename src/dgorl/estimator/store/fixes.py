@@ -1,7 +1,5 @@
 """The stored fixes of one robot."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable
 from math import inf

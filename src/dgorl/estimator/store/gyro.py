@@ -1,7 +1,5 @@
 """Gyro fusion for measurements that arrive in any order."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import copy

@@ -1,7 +1,5 @@
 """Finds what a robot cannot have flown in its heights: steps, as from a reset, and a source that has frozen."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

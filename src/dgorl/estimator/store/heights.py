@@ -1,7 +1,5 @@
 """The height of each robot above the ground plane, as the robot measures it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from math import inf
 

@@ -6,8 +6,6 @@ checkpoint after its timestamp is computed again. Measurements that are more tha
 checkpoint instead of one per update.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right, insort
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable

@@ -7,8 +7,6 @@ stored as a row, in a canonical order, and a late row causes the segments to be 
 the preintegrated steps, and this module gives the segments their keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple
 from math import inf, isnan

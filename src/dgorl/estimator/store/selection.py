@@ -9,14 +9,12 @@ Kaplan, "Summarizing data using bottom-k sketches", PODC 2007). A dropped measur
 measurements can only push it further back in the ranking.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from math import ceil
 from struct import pack
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from zlib import crc32
 
 from dgorl.estimator.store.tuning import STORE
@@ -27,8 +25,6 @@ Order = tuple[float, str, str, float, float, int, int, float]
 
 UNREPORTED = 0.5
 """The probability of NLOS of a measurement whose sensor reports none. It is no evidence either way."""
-
-T = TypeVar("T")
 
 
 def second(stamp: float) -> int:
@@ -54,7 +50,7 @@ def select_excess(orders: Iterable[Order]) -> list[Order]:
     return out
 
 
-def sample(items: Sequence[T], order: Callable[[T], Order], author: int) -> list[T]:
+def sample[T](items: Sequence[T], order: Callable[[T], Order], author: int) -> list[T]:
     """Return the items to keep, so that no robot exceeds the allowed number of measurements per second.
 
     ``order`` returns the sort key of an item. ``author`` is the index in that key, 1 or 2, of the measuring robot.

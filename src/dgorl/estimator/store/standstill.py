@@ -5,8 +5,6 @@ A robot is *parked* if its odometry reports a standstill, which ``sensing.rest``
 the motion constraint of Algorithm 1.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import ceil, floor, hypot, inf
 

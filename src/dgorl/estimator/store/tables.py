@@ -5,8 +5,6 @@ thinning keeps the measurement nearest to the center of each time bin. Bins are 
 right, so that no bin spans a multiple of 5 s.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from copy import copy

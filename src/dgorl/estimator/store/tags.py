@@ -1,7 +1,5 @@
 """What the store does with the measurements of tags. Each of them is either used or counted as rejected."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Set
 
 import numpy as np

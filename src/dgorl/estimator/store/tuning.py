@@ -1,7 +1,5 @@
 """The limits and time spans of the measurement store."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

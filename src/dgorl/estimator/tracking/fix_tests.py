@@ -1,7 +1,5 @@
 """The tracker's tests of the fixes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import inf
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """The model of one component in the core's tracker, and the conversion of its parameters to those of a graph."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property, partial
@@ -156,7 +154,7 @@ class TrackerModel:
         numbers = np.fromiter(chain(*chain(*(each.priors for each in self.priors.values()))), float)
         variance, weight, _, mean = numbers.reshape(-1, len(self.probabilities), 4).T
         variances, squares = np.dot(self.probabilities, [variance + mean**2, weight**2]).tolist()
-        return dict(zip(self.priors, map(Prior, variances, map(sqrt, squares)), strict=True))
+        return dict(zip(self.priors, map(Prior, variances, map(sqrt, squares), strict=True), strict=True))
 
     def for_graph(self, known: Calibration, robots: Set[str]) -> Calibration:
         """Convert the tracker's estimate to the parameters of a factor graph. All ``robots`` get theirs."""

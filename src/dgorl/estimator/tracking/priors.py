@@ -12,8 +12,6 @@ supplied, the tracker strongly favors a hypothesis without calibration errors. F
 model. For ranges or bearings, they are their ``offset``, ``motion.linear_scale`` and ``motion.angular_scale``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Starts a track from poses and their covariance, or adds new members to one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Chooses which radios the tracker follows as tags, and which single robots can locate them without a team."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence, Set
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A track: the tracker's state of one component at one time, and the factor graph that follows from it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial

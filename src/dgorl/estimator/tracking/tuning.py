@@ -1,7 +1,5 @@
 """The tuning values of the tracker's procedures. What it assumes about the sensors is in ``sensors.statistics``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

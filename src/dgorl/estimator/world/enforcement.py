@@ -1,7 +1,5 @@
 """Applies the rows of the table of verdicts. Nothing else takes a world pose away, or distrusts a source."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from typing import NamedTuple

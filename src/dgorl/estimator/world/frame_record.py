@@ -1,7 +1,5 @@
 """The record of the world frame, and of the trust in each robot's fixes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from math import inf

@@ -4,8 +4,6 @@ This module has no sockets, threads or clocks. The caller supplies the time, the
 file in which the agent records all bundles.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Adds to a robot's bundles the pose from which its peers find theirs in the team frame."""
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The Python side of a running agent, for a control loop in another process."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -118,7 +116,7 @@ class Client:
             try:
                 with closing(RemoteAgent(self.robot, self._endpoint)) as agent:
                     self._serve(agent)
-            except (NetworkError, zenoh.ZError):
+            except NetworkError, zenoh.ZError:
                 self._check_silence()
                 self._closed.wait(RETRY_S)
 

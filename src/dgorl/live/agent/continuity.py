@@ -1,7 +1,5 @@
 """What an agent derives from the sequence of its estimates, each of which stands alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import hypot
 

@@ -1,7 +1,5 @@
 """Writes the estimator's important decisions to an agent's log."""
 
-from __future__ import annotations
-
 import logging
 
 from dgorl.estimate import Estimate

@@ -4,8 +4,6 @@ The robot's driver keeps integrating its pose meanwhile. The difference of the p
 becomes one long step of odometry, whose unknown path the estimator allows for.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from math import hypot, inf, remainder, tau
 

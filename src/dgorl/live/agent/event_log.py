@@ -1,7 +1,5 @@
 """Writes an agent's problems to the log: disk errors, estimator failures, rejected data and delays."""
 
-from __future__ import annotations
-
 import logging
 import shlex
 import time

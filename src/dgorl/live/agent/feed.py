@@ -21,8 +21,6 @@ time is too short, if the robot's own measurements are late, or if ``period`` is
 exchanging bundles between checkpoints.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from dataclasses import dataclass, replace
 from enum import Enum, auto

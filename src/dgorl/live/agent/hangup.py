@@ -1,7 +1,5 @@
 """Handles SIGHUP, which asks an agent to read its team file again."""
 
-from __future__ import annotations
-
 import os
 import signal
 from types import FrameType

@@ -1,7 +1,5 @@
 """Estimates for a whole team on one computer, from the lines of robots that are too small for an agent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from math import inf

@@ -1,7 +1,5 @@
 """The agent's log: one JSON object per line on stderr, with repeated warnings summarized."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

@@ -1,7 +1,5 @@
 """Keeps what a robot has learned when its clock is behind its journal, as after a boot without a real-time clock."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from dgorl.estimator.pipeline.saved.state import SavedMember, SavedState

@@ -4,8 +4,6 @@ Descriptors are used without Python's buffering. A thread that waits in a buffer
 interpreter needs at exit.
 """
 
-from __future__ import annotations
-
 import fcntl
 import logging
 import os

@@ -1,7 +1,5 @@
 """Keeps the newest of an agent's lines as an ``Estimate`` that knows its age."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Notices that an agent lacks CPU time, limits the work of its updates, and names the settings that reduce its load."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from math import ceil, inf

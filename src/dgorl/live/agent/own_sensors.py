@@ -1,7 +1,5 @@
 """Checks a live robot's own sensors, and keeps the results in its journal."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Publishes the latest estimate, propagated to the current time, at a fixed rate for controllers."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """Connect to an agent in another process through its loopback session (``dgorl agent --local``)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import Lock
 from typing import Literal

@@ -1,7 +1,5 @@
 """The robot's clock: the system clock with protection against time jumps, or the playback clock of ``dgorl fleet``."""
 
-from __future__ import annotations
-
 import logging
 import os
 import time

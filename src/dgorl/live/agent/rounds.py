@@ -5,8 +5,6 @@ update, exchange messages for a fixed time, and then report that update. Each me
 any other.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from functools import partial
@@ -167,7 +165,7 @@ class AgentInRounds(Agent):
         try:
             with np.errstate(over="raise", invalid="raise", divide="raise"):
                 payload = self._optimization.round(number)
-        except (ValueError, ArithmeticError):  # A participant may send values that have no optimum.
+        except ValueError, ArithmeticError:  # A participant may send values that have no optimum.
             self._optimization = None
             return
         if payload is not None:

@@ -4,8 +4,6 @@ The tracker repeats every period for which more data arrives. An update therefor
 sensors, so that its bundle covers the whole period.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from dgorl.live.agent.agent import Agent

@@ -4,8 +4,6 @@ Each line is one object whose ``type`` selects the measurement. Timestamps are i
 units are those of :mod:`dgorl.measurements`. ``docs/reference/agent.md`` lists the types.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace

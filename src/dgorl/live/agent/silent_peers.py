@@ -1,7 +1,5 @@
 """The entries for the robots of the team file of which the estimator knows nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from dgorl.estimate import NO_DATA, ReasonCode, Status

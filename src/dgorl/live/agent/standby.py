@@ -1,7 +1,5 @@
 """A thread that keeps an agent's measurements flowing while its estimator computes."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -15,8 +15,6 @@ need not be known or symmetric.
 Equal samples give bit-identical maps in any order of arrival.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Sequence

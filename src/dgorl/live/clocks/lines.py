@@ -6,8 +6,6 @@ drift). Its centroid is the estimate, and its second moments are the covariance.
 stepped, and only the later samples are used.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Sequence
 from itertools import pairwise

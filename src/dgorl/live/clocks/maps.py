@@ -5,8 +5,6 @@ team times g to g + 5 starts where the previous map ended and ends on the new es
 reference clock is out of reach, the clock that has been synchronized longest continues its time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from math import floor, hypot, inf, sqrt

@@ -4,8 +4,6 @@ Measurements wait until their clock is synchronized. If a late clock sample chan
 the estimator is rewound and receives the affected measurements again.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import defaultdict
 from collections.abc import Mapping

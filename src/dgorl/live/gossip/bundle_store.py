@@ -3,8 +3,6 @@
 An epoch's bundles are held back until it is accepted, as ``epochs`` explains.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf

@@ -8,8 +8,6 @@ The robot's own epoch is live, and so is every accepted epoch that sent data wit
 that have ended since, so that robots which restart together can still vouch for each other.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from math import inf

@@ -19,8 +19,6 @@ run backward within an epoch. It returns new bundles and messages to send.
 Bundles that are too old for any estimate are dropped and are not requested.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from math import inf

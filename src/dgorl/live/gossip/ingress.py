@@ -1,7 +1,5 @@
 """Accepts only messages that belong to the team, are signed by their sender, are new, and respect the rate limit."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, defaultdict
 from collections.abc import Iterable, Sequence
 

@@ -4,8 +4,6 @@ Each is signed by its sender. A sender's timestamps increase strictly, which rev
 messages modulo 128, which reveals losses.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Container, Sequence
 from typing import Annotated, NamedTuple

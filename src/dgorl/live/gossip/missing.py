@@ -1,7 +1,5 @@
 """Tracks the bundles that neighbors hold and this robot lacks, and decides when to request them from whom."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest

@@ -3,8 +3,6 @@
 In a large team, ``Vicinity`` uses this to decide whose bundles a robot keeps.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import islice

@@ -5,8 +5,6 @@ of eight cases. Priority goes to bundles that many neighbors lack, that are new,
 messages start with the oldest requested bundles instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import exp
 from typing import NamedTuple

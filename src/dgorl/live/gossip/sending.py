@@ -4,8 +4,6 @@ Normally each bundle passes through a rate-limited outbox and is repeated accord
 links, ``push`` takes over.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

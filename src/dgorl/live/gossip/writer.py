@@ -1,7 +1,5 @@
 """Creates the headers and signatures of outgoing messages, and schedules digests."""
 
-from __future__ import annotations
-
 from math import inf
 from random import Random
 from typing import NamedTuple

@@ -5,8 +5,6 @@ The agent runs in the same process (:attr:`dgorl.live.agent.process.Setup.door`)
 own threads, so that a slow network never delays the agent.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

@@ -1,7 +1,5 @@
 """Passes the velocity commands of one topic through a ``Guard`` to another topic."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

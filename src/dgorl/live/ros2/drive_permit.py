@@ -4,8 +4,6 @@ The commands of Nav2's controller and of its recoveries all pass that monitor. I
 sources has no message, or only an old one. The permit is such a source, so a dead node stops the robot too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf, sqrt
 

@@ -1,7 +1,5 @@
 """Decides whether a topic's timestamps come from another clock, or its messages have only waited in a queue."""
 
-from __future__ import annotations
-
 OTHER_CLOCK_NS = 2 * 10**9
 """A timestamp this near its message's arrival time proves that the topic uses the robot's clock."""
 LONGEST_BACKLOG_NS = 300 * 10**9

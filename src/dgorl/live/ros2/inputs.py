@@ -1,7 +1,5 @@
 """Subscribe to a robot's sensor topics, and pass their measurements to its agent as JSON lines."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Tells a robot's agent and its outputs when the robot is picked up and put down."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 A topic map assigns ROS topics to robots and sensors. It has the same format as for bags.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Keeps a peer whose data has stopped as an obstacle at its last place, because a robot without its node stops too."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from math import dist, hypot, inf
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What Nav2 expects of a localizer: a transform to ``odom`` that never stops, a latched pose and a permit to drive."""
 
-from __future__ import annotations
-
 import threading
 from enum import StrEnum
 from math import inf

@@ -4,8 +4,6 @@ A relative covariance includes the ego's heading error, times the distance. That
 the map. An estimate has no joint covariance, so the heading is taken to be independent of the offset on the map.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import atan2, hypot, sqrt
 

@@ -1,7 +1,5 @@
 """A robot's best known pose in the world frame, which odometry continues while there is no estimate of it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from math import pi
 

@@ -3,8 +3,6 @@
 Axes and units follow REP 103.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import atan2, cos, hypot, log, sin, sqrt
 from typing import Any, NamedTuple

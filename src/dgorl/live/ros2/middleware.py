@@ -1,7 +1,5 @@
 """The interface to ROS 2, and the choice between its three implementations."""
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -5,8 +5,6 @@ crosses it. A peer that moves would leave a trail. A second cloud therefore hold
 clear everything within it. The layer clears before it marks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cache
 from math import atan2, hypot, sqrt, tau

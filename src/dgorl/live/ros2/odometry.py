@@ -1,7 +1,5 @@
 """Converts a live topic's poses and twists as the bag reader does, with what the messages so far reveal."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from math import inf

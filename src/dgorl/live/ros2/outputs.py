@@ -1,7 +1,5 @@
 """Publish an agent's estimates on ROS 2 topics."""
 
-from __future__ import annotations
-
 from math import inf
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Chooses between a new estimate of a robot's world pose and dead reckoning from the last good one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 

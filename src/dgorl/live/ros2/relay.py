@@ -1,7 +1,5 @@
 """Use rclpy through a child process, for a ROS 2 whose Python differs from ours."""
 
-from __future__ import annotations
-
 import os
 import queue
 import signal

@@ -1,7 +1,5 @@
 """The settings of a robot's connection to ROS 2, and the topic and frame names that follow from them."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Collection, Mapping

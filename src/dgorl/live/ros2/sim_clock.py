@@ -1,7 +1,5 @@
 """Follow a simulator's clock, as ``use_sim_time`` does in ROS 2."""
 
-from __future__ import annotations
-
 import logging
 import struct
 import threading

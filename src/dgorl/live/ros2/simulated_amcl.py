@@ -1,7 +1,5 @@
 """A stand-in for AMCL on a simulated robot."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any
 

@@ -1,7 +1,5 @@
 """UWB radios for another simulator: they read the robots' true poses, and publish ranges as drivers do."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Simulated robots as ROS 2 drivers: they publish the time, odometry and ranges, and obey velocity commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

@@ -4,8 +4,6 @@ The controller obeys only the last message, and Nav2's speed filter publishes on
 listens to the other limits, and publishes the lower one.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Publishes the transform from the team frame to a robot's ``odom`` frame."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import deque

@@ -4,8 +4,6 @@ These details travel in a message of their own, just before the telemetry, and o
 monitors of 0.12.0 use this format, and they share a team with this version during an upgrade.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

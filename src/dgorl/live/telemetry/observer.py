@@ -4,8 +4,6 @@ An observer sends nothing, so it cannot challenge a sender. It detects replayed 
 also being received, or by their timestamps.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Collection
 from dataclasses import dataclass, field

@@ -1,10 +1,7 @@
 """The JSON lines that an agent writes, and their conversion to and from estimates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import inf, isfinite
-from typing import TypeVar
 
 import msgspec
 import numpy as np
@@ -289,8 +286,6 @@ class ErrorLine(msgspec.Struct, frozen=True, tag_field="type", tag="error"):
         return _encoder.encode(self)
 
 
-Line = TypeVar("Line", Report, Prediction)
-
 _encoder = msgspec.json.Encoder()
 _reports = msgspec.json.Decoder(Report)
 _predictions = msgspec.json.Decoder(Prediction)
@@ -321,7 +316,7 @@ def fresh_of(estimate: Estimate) -> dict[str, Fresh]:
     return {name: Fresh(*each) for name, each in estimate.fresh.items()}
 
 
-def without_expired(line: Line, now: float) -> Line:
+def without_expired[Line: (Report, Prediction)](line: Line, now: float) -> Line:
     """Return an output line without the maneuvers that have expired by ``now`` seconds, while it was waiting."""
     valid = {name: move for name, move in line.maneuvers.items() if now < line.stamp + move.duration}
     return line if len(valid) == len(line.maneuvers) else msgspec.structs.replace(line, maneuvers=valid)

@@ -1,7 +1,5 @@
 """Compares the site maps of running agents. Agents with different maps exchange data, but their estimates differ."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from dgorl.configuration import Configuration, site_map_of

@@ -1,7 +1,5 @@
 """Summarizes an observed team as plain data, which ``dgorl monitor`` shows as a table or writes as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from math import degrees, sqrt
 from statistics import median

@@ -4,8 +4,6 @@ Values are rounded to millimeters, milliradians and thousandths. The exact estim
 itself, in the lines of :mod:`dgorl.live.telemetry.report`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import chain, islice

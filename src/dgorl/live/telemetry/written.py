@@ -1,7 +1,5 @@
 """Reads an ``Estimate`` from its written form, which is that of an agent's lines and of ``Estimate.to_dict``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Literal

@@ -4,11 +4,9 @@ Each public key of the team file becomes a trust anchor. A verifier reads only t
 every machine can sign all anchors itself. Its own certificate is issued by the anchor of its own key.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
@@ -16,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from dgorl.live.transport.network import Certificates
 from dgorl.protocol.bundles.keys import Key, public_key
 
-VALIDITY = datetime(1970, 1, 1, tzinfo=timezone.utc), datetime(9999, 12, 31, tzinfo=timezone.utc)
+VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
 """A certificate is valid at any time, because a robot may boot without a clock."""
 
 

@@ -1,7 +1,5 @@
 """The JSON file that tells the agents of ``dgorl fleet`` which network faults to simulate."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

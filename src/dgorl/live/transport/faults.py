@@ -3,8 +3,6 @@
 Faults are applied at the receiver, so one broadcast can reach some robots and miss others.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Zenoh lists the interfaces only once per process, when its first session opens. 
 later for multicast discovery.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 import struct
@@ -332,6 +330,6 @@ def _towards(group: str) -> Addresses:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect((host, int(port)))  # Connecting a UDP socket sends nothing.
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return frozenset()
         return frozenset({("", probe.getsockname()[0])})

@@ -1,7 +1,5 @@
 """The interface that every transport implements, with helpers for rate limits and loss estimation."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, Protocol, runtime_checkable
 

@@ -6,8 +6,6 @@ The channels are ``bundles``, ``digest`` and ``requests`` for gossip, ``estimate
 Every machine that has a link can publish under any key, so only a message's signature proves its sender.
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """Finds the positions of the antennas that a topic map does not give, in the settings or in TF."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace

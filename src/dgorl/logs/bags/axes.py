@@ -5,8 +5,6 @@ also determine the orientation of the fixed frame, because the robot's upward di
 frame.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ smallest delays of a stream show the offset of its clock. A stream with a consta
 times are the last resort.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain

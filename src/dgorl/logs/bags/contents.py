@@ -1,7 +1,5 @@
 """Lists the topics of a bag and their uses, and drafts its topic map."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Field paths in messages, such as ``pose.pose.position.x``, ``covariance[0]``, or ``nodes[].dis`` for each item."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from keyword import iskeyword

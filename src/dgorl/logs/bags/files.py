@@ -4,8 +4,6 @@ The files themselves are the authority. ``metadata.yaml`` is often stale, empty 
 report files that have disappeared.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator, Sequence
@@ -75,7 +73,7 @@ def reporting_damage(path: Path) -> Iterator[None]:
     """Turn any error that occurs while a damaged bag file is parsed into a LogError."""
     try:
         yield
-    except (DgorlError, MemoryError):
+    except DgorlError, MemoryError:
         raise
     except ImportError as error:
         remedy = "use a build of Python that has it"
@@ -116,7 +114,7 @@ def _missing_files(folder: Path, *, is_folder_given: bool, given: Sequence[Path]
     """Return the parts of a split recording that ``metadata.yaml`` lists but that will not be read."""
     try:
         text = read_text(folder / METADATA)
-    except (OSError, LogError):
+    except OSError, LogError:
         return {}
     listed = {folder / name for name in re.findall(r"([^\s/\"'\[,]+\.(?:db3|mcap)(?:\.zstd)?)[\"']?\s*$", text, re.M)}
     if not is_folder_given:

@@ -1,7 +1,5 @@
 """Reads fixes from the ROS messages of a bag or a live robot."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import atan2
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the upward direction of an IMU from its accelerometer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import dist, hypot, inf
 

@@ -1,7 +1,5 @@
 """Converts the ROS messages of a bag or a live system to measurements between robots, as a topic map directs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Converts ``sensor_msgs/Imu`` messages to yaw rates about the robot's vertical axis, and to its sway."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reads the poses that an operator sets in RViz, from a bag or a live robot."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import isfinite
 from typing import Any

@@ -1,7 +1,5 @@
 """Reads the evidence of a lift from ROS messages, for bags and for the node alike."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable
 from math import inf

@@ -1,7 +1,5 @@
 """Reads and validates a topic map file before the bag is opened."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from math import isfinite
 from pathlib import Path

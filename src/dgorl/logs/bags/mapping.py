@@ -1,7 +1,5 @@
 """The topic map, which says which topics and fields hold odometry, gyro samples, ground truth and measurements."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field

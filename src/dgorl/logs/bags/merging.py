@@ -7,8 +7,6 @@ such as each robot's ``/odom``. The messages show which. Different streams get t
 Each message of a stream that was recorded twice is used once.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

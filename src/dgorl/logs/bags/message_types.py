@@ -1,7 +1,5 @@
 """The ROS message types that are recognized by name."""
 
-from __future__ import annotations
-
 ODOMETRY = "nav_msgs/msg/Odometry"
 IMU = "sensor_msgs/msg/Imu"
 RANGE = "sensor_msgs/msg/Range"

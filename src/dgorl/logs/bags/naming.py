@@ -1,7 +1,5 @@
 """Derives robot names from the names of topics and frames."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 

@@ -1,7 +1,5 @@
 """The options for reading a bag. They are apart from the reader, which other formats need not load."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path

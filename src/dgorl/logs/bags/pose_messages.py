@@ -1,7 +1,5 @@
 """Extracts poses and twists from the message types that carry them, including TF and PX4."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from math import cos, isfinite, nan, sin

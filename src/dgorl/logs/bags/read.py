@@ -1,7 +1,5 @@
 """Reads a bag as a log, by applying the user's topic map or an inferred one."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

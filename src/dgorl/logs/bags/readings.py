@@ -1,7 +1,5 @@
 """Conversion of ROS message fields to measurements. Invalid values and unknown IDs are skipped and counted."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from math import inf, sqrt

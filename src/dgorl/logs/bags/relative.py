@@ -1,7 +1,5 @@
 """Reads relative poses: the pose of one robot in the body frame of the robot that observed it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from math import cos, isfinite, sin

@@ -1,7 +1,5 @@
 """Collects one robot's fixes from a bag, including those that an operator has set."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the lifts of one robot in a bag, and does to its odometry what a live agent does."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

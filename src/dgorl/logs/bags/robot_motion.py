@@ -1,7 +1,5 @@
 """Reads the odometry, gyro and ground truth of one robot from a bag."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace

@@ -6,8 +6,6 @@ A transform that is dated ahead thus does no harm, and the fixes end when the lo
 transforms between the maps are used.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from math import atan2, inf
 from typing import Any, NamedTuple

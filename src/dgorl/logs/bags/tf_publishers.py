@@ -1,7 +1,5 @@
 """Notices that two nodes publish the same transform. TF does not name its publishers, so only the values show it."""
 
-from __future__ import annotations
-
 from collections import deque
 from math import inf
 

@@ -1,7 +1,5 @@
 """Collects the 3D poses and twists of one source, from a bag or a live topic, and converts them to the plane."""
 
-from __future__ import annotations
-
 import cmath
 from array import array
 from collections import Counter

@@ -1,7 +1,5 @@
 """Rotations, and the fixed transforms between the frames of a robot."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Odometry as a pose graph stores it: a chain of poses, each connected to the previous one by a step."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property

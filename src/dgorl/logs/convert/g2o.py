@@ -5,8 +5,6 @@ the information matrix in the frame of the second vertex. Robots and timestamps 
 file, where GTSAM's reader tolerates them. A file without these comments cannot be read as a log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 

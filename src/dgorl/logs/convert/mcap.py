@@ -5,8 +5,6 @@ standard messages that viewers can draw (see ``views``). The topic ``/dgorl/log`
 ``recorded`` can restore it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import fields
 from heapq import merge

@@ -1,7 +1,5 @@
 """Adapts a log's odometry and gyro samples for output formats that cannot store them unchanged."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 

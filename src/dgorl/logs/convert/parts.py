@@ -3,8 +3,6 @@
 Examples are each kind of measurement, the ground truth, the initial poses and the settings.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping

@@ -5,8 +5,6 @@ time, and initial poses become ``VERTEX_SE2:PRIOR``. A robot must be named by on
 become the landmarks L0, L1 and so on. The reference reader accepts no comments.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

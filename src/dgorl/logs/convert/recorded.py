@@ -1,7 +1,5 @@
 """Reads the MCAP files that ``dgorl convert`` writes, including those of earlier format versions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from math import atan2

@@ -1,7 +1,5 @@
 """The output formats of ``dgorl convert``, and what each can hold."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple

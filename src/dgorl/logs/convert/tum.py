@@ -4,8 +4,6 @@
 folder holds a team, and a single file holds one trajectory.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

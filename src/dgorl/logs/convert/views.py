@@ -4,8 +4,6 @@ The frames follow REP 105: ``ROBOT/odom``, ``ROBOT/base_link``, and ``world`` if
 A peer's estimate is a pose in ``EGO/base_link``, the body frame of the robot that made it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from math import cos, sin
@@ -124,7 +122,7 @@ def _truth(make: MessageFactory, robot: str, rows: Array, heights: Array) -> Ite
 
     truth = MessageTemplate(make, f"/{robot}/truth", build, _POSE_VALUES)
     transform = _transforms(make, WORLD, f"{robot}/base_link")
-    poses = map(_in_space, rows[:, 1:].tolist(), heights.tolist())
+    poses = map(_in_space, rows[:, 1:].tolist(), heights.tolist(), strict=True)
     for k, (at, pose) in enumerate(zip(times.tolist(), poses, strict=True)):
         yield truth(at, pose)
         if k in drawn:

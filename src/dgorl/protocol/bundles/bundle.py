@@ -3,8 +3,6 @@
 A bundle holds what one robot measured during one update period. It is signed by that robot and never changes.
 """
 
-from __future__ import annotations
-
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL, which takes 3.5 MB.
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Packs a robot's own measurements into bundles, normally one for each update."""
 
-from __future__ import annotations
-
 from bisect import bisect_right, insort
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -5,11 +5,9 @@ version and the body, so data that was signed for one purpose is useless for ano
 begin with an array of at most 15 items whose first is a number below 128, so that older agents can recognize it.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from enum import StrEnum
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 
@@ -20,8 +18,6 @@ VERSION = 1
 """The format version of messages, and of bundles that need no later one."""
 OVERHEAD = 80
 """The largest number of bytes that an envelope and its signature add to a body."""
-
-T = TypeVar("T")
 
 
 class Reason(StrEnum):
@@ -100,7 +96,7 @@ def verify(purpose: str, robot: str, signature: bytes, body: bytes, roster: Rost
         raise Rejected(Reason.SIGNATURE, f"not signed by {robot}")
 
 
-def decode(decoder: msgspec.msgpack.Decoder[T], data: bytes) -> T:
+def decode[T](decoder: msgspec.msgpack.Decoder[T], data: bytes) -> T:
     """Decode MessagePack data. Every kind of invalid data raises Rejected with the reason ``malformed``."""
     try:
         return decoder.decode(data)

@@ -4,8 +4,6 @@ The two sensors usually have separate drivers, so their measurements arrive slig
 waits briefly for the gyro samples that cover it.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterable
 from math import inf
@@ -79,7 +77,7 @@ class GyroQueue:
         breaks = self._fusion.state.breaks
         try:
             fused = self._fusion.fuse(row)
-        except (MeasurementError, ArithmeticError):  # Extreme values must not stop the agent.
+        except MeasurementError, ArithmeticError:  # Extreme values must not stop the agent.
             return row
         self.breaks += [row.end] * (self._fusion.state.breaks - breaks)
         return fused

@@ -1,7 +1,5 @@
 """Ed25519 signing keys. Each robot keeps its private key in a file, and the team file lists the public keys."""
 
-from __future__ import annotations
-
 import os
 from base64 import b64decode, b64encode
 from binascii import Error as Base64Error
@@ -120,7 +118,7 @@ def public_key(robot: str, text: str | None) -> Ed25519PublicKey:
     """Decode a robot's base64 public key from the team file. Raises KeyFileError if it is missing or invalid."""
     try:
         raw = b64decode(text or "", validate=True)
-    except (Base64Error, ValueError):
+    except Base64Error, ValueError:
         raw = b""
     if len(raw) != PUBLIC_BYTES:
         what = "has no key" if text is None else "its key is not 32 bytes in base64"

@@ -1,7 +1,5 @@
 """Tells the peers of a parked robot when it last moved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Thins the bundles that an overloaded agent gives to its estimator. A replay of its journal does the same."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import ceil
 

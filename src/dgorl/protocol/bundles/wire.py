@@ -23,8 +23,6 @@ and the time of the pose, x, y and theta follow. The reference robot sends its o
 A world pose is sent every 2 s, and six covariance values follow it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import chain

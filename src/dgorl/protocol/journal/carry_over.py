@@ -1,7 +1,5 @@
 """Decides which parts of an estimator's saved state still hold under the settings of the next run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Finds the files that belong to a journal, also through a symbolic link."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

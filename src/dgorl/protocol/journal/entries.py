@@ -1,7 +1,5 @@
 """SQL access to the ``entries`` table of a journal."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tells the SQLite errors that a disk, a lock or a permission can cause from those of a damaged file."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

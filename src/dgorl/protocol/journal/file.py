@@ -5,8 +5,6 @@ guards against this. It is written before every send and holds the next unused s
 ever used for two different bundles.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import sqlite3
@@ -54,7 +52,7 @@ def default_journal(team: str, robot: str) -> Path:
     try:
         with closing(connect(earlier, "ro&immutable=1")) as database:
             facts = facts_of(database)
-    except (sqlite3.Error, JournalError):
+    except sqlite3.Error, JournalError:
         return current
     return earlier if (facts.get("team"), facts.get("robot")) == (team, robot) else current
 

@@ -4,8 +4,6 @@ The robot's own bundles are stored before they are sent, so a sequence number ne
 after a power cut. :mod:`dgorl.logs.journal` reads a journal as a log.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence

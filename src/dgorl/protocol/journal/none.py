@@ -1,7 +1,5 @@
 """A substitute for the journal while the disk is full, broken or read-only."""
 
-from __future__ import annotations
-
 import errno
 import sqlite3
 from collections.abc import Sequence
@@ -94,7 +92,7 @@ def has_free_space(journal: Path) -> bool:
         make_folder(journal)
         probe.write_bytes(bytes(NEEDED_BYTES))
         return True
-    except (JournalError, OSError):
+    except JournalError, OSError:
         return False
     finally:
         with suppress(OSError):

@@ -7,8 +7,6 @@ Each record is MessagePack, preceded by its length and CRC-32. The first record 
 entry of the database. The file is ignored if the database has changed since, so no entry is ever applied twice.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

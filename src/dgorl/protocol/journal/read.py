@@ -1,7 +1,5 @@
 """Reads a journal without disturbing an agent that is writing it."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable, Mapping
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Reproduces a live estimate from journals and the ``data`` column, which lists the bundles that it used."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import groupby
 from pathlib import Path

@@ -5,8 +5,6 @@ A tick entry records an update as a MessagePack list of the entry numbers of the
 before it. The table ``facts`` names the team, the robot and the epoch.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.

@@ -3,8 +3,6 @@
 Odometry makes each robot's trajectory a rigid body, and each range is a bar between two bodies.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

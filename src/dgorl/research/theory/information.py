@@ -9,8 +9,6 @@ With noisy measurements such as RSSI, slow odometry drift dominates S. The ``mar
 the measurements were as precise as one odometry step, which emphasizes quick, real turns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The structural observability test, which packs spanning trees into the measurement graph."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

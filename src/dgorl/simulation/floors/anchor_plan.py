@@ -6,8 +6,6 @@ by the sum of their inverse squares. They keep a spacing, as long as the walls h
 neither a run's errands nor the walls' materials.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple

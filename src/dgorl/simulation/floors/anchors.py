@@ -1,7 +1,5 @@
 """Finds the positions at which anchors can hang on a floor, and spreads some evenly."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

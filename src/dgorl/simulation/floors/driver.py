@@ -1,7 +1,5 @@
 """One robot that runs errands by its estimate, as ``nav2.launch.py`` makes it, and the record of its drive."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from math import inf

@@ -1,7 +1,5 @@
 """The motion of a robot that turns toward its path, drives it, and waits at its end."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import ceil
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Finds and reads the map of a floor."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from dgorl.io.size_limits import STORED_MAP_BYTES

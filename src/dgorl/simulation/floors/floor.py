@@ -1,7 +1,5 @@
 """The floor of a scenario, with its walls, its anchors and the robots' errands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy

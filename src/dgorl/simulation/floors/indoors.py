@@ -1,7 +1,5 @@
 """Finds the building on a map whose surroundings are drawn as free."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

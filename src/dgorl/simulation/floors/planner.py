@@ -1,7 +1,5 @@
 """Plans smooth paths through the doors of a map, and draws places that a robot can reach."""
 
-from __future__ import annotations
-
 from math import ceil
 
 import numpy as np

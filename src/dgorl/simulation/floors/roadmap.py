@@ -1,7 +1,5 @@
 """A graph of the positions and the straight moves at which a round robot touches nothing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import ceil, sqrt
 from typing import Any

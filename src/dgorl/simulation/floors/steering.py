@@ -1,7 +1,5 @@
 """A stand-in for Nav2: a robot plans a path from the pose that it believes to have, and follows it by pure pursuit."""
 
-from __future__ import annotations
-
 from math import atan2, hypot, inf, sqrt
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The closed loop on a floor, without its estimator: the robots drive by the estimates that they are given."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from math import ceil

@@ -4,8 +4,6 @@ The estimator counts obstacles and gives each the same NLOS bias. This model add
 That material changes from place to place, which the map does not show, and multipath scales the result.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import ceil, prod, sqrt, tau
 from typing import Literal, NamedTuple

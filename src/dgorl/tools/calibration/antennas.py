@@ -4,8 +4,6 @@ Three ranges leave one equation beyond the tag's position. It shows the differen
 sight, so a full circle shows them all. Their mean only moves the tag away, and is set to zero.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -4,8 +4,6 @@ Obstacles only lengthen ranges, and in a warehouse they block half of them, whic
 The clear ranges of a link are the lowest cluster of its errors, and the lower half of that cluster shows their noise.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 

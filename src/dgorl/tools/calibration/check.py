@@ -1,7 +1,5 @@
 """Replays a log without and with its fitted settings, to tell the user whether they help."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Sorts the ranges of a log into those that the site map shows clear and those that it shows blocked."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Pairs each measurement with the value that an error-free sensor would have reported."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

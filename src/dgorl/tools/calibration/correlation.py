@@ -1,7 +1,5 @@
 """Accounts for errors that are correlated in time, which the estimator would otherwise treat as independent."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

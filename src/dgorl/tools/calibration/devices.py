@@ -1,7 +1,5 @@
 """The settings of each single robot and beacon, from the calibration of a smoothed log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, get_args
 

@@ -1,7 +1,5 @@
 """The result of a calibration: fitted settings and the data for their plots."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

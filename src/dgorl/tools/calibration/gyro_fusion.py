@@ -1,7 +1,5 @@
 """Gives a whole log the same gyro-aided odometry that the estimator uses."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Fits the height offsets: from the z of the ground truth, or else from the ranges of a replay."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from math import inf, sqrt
 

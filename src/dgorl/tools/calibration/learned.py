@@ -1,7 +1,5 @@
 """Calibration without ground truth: converts the calibration of the smoothed log into settings."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import sqrt

@@ -1,7 +1,5 @@
 """Fits the scales, lag and noise of odometry to the ground truth."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Fits the noise rates of the odometry model to the errors of integrated odometry."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

@@ -3,8 +3,6 @@
 The rows are assumed to be independent, so the intervals are those of ordinary least squares.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 
 import numpy as np

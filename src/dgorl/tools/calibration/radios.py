@@ -1,7 +1,5 @@
 """Finds the radios in a table of distances and RSSI that do not follow the same path-loss model as the others."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl.se2 import Array

@@ -1,7 +1,5 @@
 """Fits every sensor of a log that has ground truth."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Fits the calibration and noise of ranges, bearings and RSSI to the ground truth."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from math import inf

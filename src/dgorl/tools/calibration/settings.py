@@ -1,7 +1,5 @@
 """Formats fits as settings for ``--config``."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import floor, log10

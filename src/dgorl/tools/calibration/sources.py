@@ -1,7 +1,5 @@
 """Selects the calibration method that suits an input file."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compares integrated odometry with the ground truth over intervals of equal length."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ a block jackknife instead: the log is cut into ``BLOCKS`` intervals of time, and
 out. This is much cheaper than a block bootstrap, and it is deterministic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf

@@ -1,7 +1,5 @@
 """Reads a radio survey: a CSV table of distances and RSSI."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 A repair is written only if no other one fits as well, and if the estimator locates the tags with it.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The estimator runs on the beginning of the log as if no position were known. The
 need no common frame, so they can be compared with the configured ones.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

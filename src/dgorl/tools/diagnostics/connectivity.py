@@ -1,7 +1,5 @@
 """Checks which robots of a log measure one another, and how often."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise

@@ -5,8 +5,6 @@ same turn as its odometry. These relations hold over a few seconds of any motion
 ways that can be told apart.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from math import pi

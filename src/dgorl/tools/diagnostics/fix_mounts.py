@@ -1,7 +1,5 @@
 """Names the mount and the delay that the tracker has estimated for a source of fixes, if they are not as stated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from math import degrees, hypot, sqrt
 

@@ -1,7 +1,5 @@
 """Reports the gaps in a robot's odometry, and whether the robot keeps its pose over them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple

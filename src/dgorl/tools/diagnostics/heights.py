@@ -8,8 +8,6 @@ A common range bias b also raises that eigenvalue, by −b uᵀDu. Heights are t
 raised and varies more than the best bias and the range noise can explain. The test needs four robots, and no odometry.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations, islice

@@ -1,7 +1,5 @@
 """Replays a log to find stalls, silent radios, wrong fixes and obstacles, which the repairs' short windows can miss."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Checks the initial positions against the first ranges. Headings show only in motion, so the judge tests those."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import combinations, takewhile
 from math import dist, hypot

@@ -1,7 +1,5 @@
 """Checks the installation: the compiled core, package versions, optional packages and system limits."""
 
-from __future__ import annotations
-
 import platform
 from collections.abc import Callable, Iterator
 from importlib.metadata import PackageNotFoundError, version

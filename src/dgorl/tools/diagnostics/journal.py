@@ -1,7 +1,5 @@
 """Checks a robot's journal without disturbing an agent that is writing it."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

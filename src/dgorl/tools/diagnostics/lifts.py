@@ -1,7 +1,5 @@
 """Lists the lifts that a bag shows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 

@@ -1,7 +1,5 @@
 """Runs all checks of a log, and describes what the log contains."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
 from itertools import pairwise

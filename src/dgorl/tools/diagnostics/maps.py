@@ -1,7 +1,5 @@
 """Notices two robots whose fixes are in different frames, as when each has built its own map."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A round is the ranges between one tag and at least three surveyed anchors at one
 misfit cannot be the fault of a filter. An obstacle only lengthens a range, so a long one costs less than a short one.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

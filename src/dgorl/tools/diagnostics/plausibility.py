@@ -1,7 +1,5 @@
 """Checks that speeds, turn rates, ranges, RSSI values and uncertainties are plausible in their documented units."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from math import pi, radians

@@ -1,7 +1,5 @@
 """Checks that the settings for individual robots and beacons use the names that occur in a log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from dgorl.configuration import ANTENNA_MARK, Configuration

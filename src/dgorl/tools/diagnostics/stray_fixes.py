@@ -1,7 +1,5 @@
 """Notices single fixes that lie far from the fixes before and after them, as a GNSS receiver's glitches do."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from math import hypot, sqrt

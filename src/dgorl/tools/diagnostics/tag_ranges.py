@@ -1,7 +1,5 @@
 """Checks that the ranges between tags and anchors are as frequent and as precise as the estimator assumes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

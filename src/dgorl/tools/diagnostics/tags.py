@@ -1,7 +1,5 @@
 """Checks what the tags of a log are measured by."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Diagnoses a live team from its network traffic: missing robots, and differing files, keys, versions or clocks."""
 
-from __future__ import annotations
-
 import socket
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping

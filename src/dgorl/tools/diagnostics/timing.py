@@ -1,7 +1,5 @@
 """Checks a log's timestamps for clocks that jump, odometry that ends early, and robots that are on different clocks."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, pairwise

@@ -1,7 +1,5 @@
 """The share of blocked ranges. ``run``, ``demo``, ``fleet``, the doctor and the report all take it from here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Says which setting each calibration parameter corrects, and how. Both ``run`` and ``calibrate`` use this table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from operator import add, mul, sub
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A wall lengthens a range by an unknown amount, which looks like an offset, a wro
 map, only the clear ranges may support such a verdict.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

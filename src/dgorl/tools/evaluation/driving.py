@@ -1,7 +1,5 @@
 """Scores simulated robots that have steered by their estimates: their wall contacts, stops and pace."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any

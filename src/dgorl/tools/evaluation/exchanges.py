@@ -1,7 +1,5 @@
 """Summarizes the rounds, traffic and accuracy of distributed optimization."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

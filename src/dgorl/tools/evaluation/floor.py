@@ -1,7 +1,5 @@
 """Assesses where on a map the robots' world poses are good enough."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass

@@ -1,7 +1,5 @@
 """Tables of the summary's entry ``floor``, which the terminal and the report share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 

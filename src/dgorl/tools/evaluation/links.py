@@ -1,7 +1,5 @@
 """Residual statistics of each link between two robots, and counts of the ranges that were left out."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any

@@ -6,8 +6,6 @@ named ``all_ticks_*`` use every update that has a pose. Updates without ground t
 any samples is None.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from statistics import NormalDist
 from typing import Any

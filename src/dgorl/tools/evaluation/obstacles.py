@@ -1,7 +1,5 @@
 """What a run shows about the site's obstacles: the links that its map blocks, and the learned NLOS bias."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

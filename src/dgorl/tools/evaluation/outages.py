@@ -1,7 +1,5 @@
 """Lists the times in which the estimates of a replay have reported silent radios, wrong fixes or a wrong map."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

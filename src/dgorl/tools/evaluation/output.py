@@ -4,8 +4,6 @@ The same log and configuration give byte-identical CSV and TUM files. Numbers ar
 exactly, and timing measurements appear only in summary.json.
 """
 
-from __future__ import annotations
-
 import json
 import platform
 import time

@@ -1,7 +1,5 @@
 """Finds the merges that the estimator has taken back. What it concluded from their poses is no reason to warn."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from dgorl.estimator.events import Event, EventKind

@@ -1,7 +1,5 @@
 """Finds the passages in which the robots that drive through them have too small a margin."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import floor
 

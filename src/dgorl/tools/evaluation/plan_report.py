@@ -1,7 +1,5 @@
 """The conclusion of a plan in sentences and tables, which the terminal and the report share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from dgorl.io.text import counted

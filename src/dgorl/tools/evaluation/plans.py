@@ -1,7 +1,5 @@
 """Compares the setups of a floor, from no radios to many anchors, in rounds, until one can be recommended."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext

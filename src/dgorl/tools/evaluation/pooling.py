@@ -1,7 +1,5 @@
 """Pools the rounds that one setup has driven on a floor into one assessment."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from math import dist

@@ -5,8 +5,6 @@ sample of it, whereas a round has only a few wall contacts. The setups of one ro
 they are compared round by round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import inf, sqrt

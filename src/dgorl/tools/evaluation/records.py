@@ -1,7 +1,5 @@
 """Collects the estimates of a replay into arrays, and pairs them with ground truth for scoring."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Decides which files of a result folder belong to DGORL, so that a new run replaces only those."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from pathlib import Path
@@ -70,6 +68,6 @@ def _read_summary(folder: Path) -> dict[str, Any]:
     path = folder / "summary.json"
     try:
         summary = json.loads(path.read_bytes()) if path.is_file() else None
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
     return summary if isinstance(summary, dict) else {}

@@ -1,7 +1,5 @@
 """Reports the online sensor calibration as table rows and as messages for the user."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from math import log
 from operator import mul

@@ -1,7 +1,5 @@
 """Converts the results of a replay, or a folder from ``dgorl run``, into poses for export."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import compress
 from pathlib import Path

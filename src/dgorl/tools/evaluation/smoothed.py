@@ -1,7 +1,5 @@
 """The additional results of a smoothed log: its trajectories and beacons in one frame, and their scores."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

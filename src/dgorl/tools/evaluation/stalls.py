@@ -1,7 +1,5 @@
 """Lists and describes the times in which robots stood although their wheels reported motion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Derives a run's findings from the data in its summary.json, for the terminal and for the report."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Lists the robots that the estimator suspected of a fault or excluded during a run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from itertools import groupby
 from math import inf

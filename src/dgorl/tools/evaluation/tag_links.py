@@ -1,7 +1,5 @@
 """The residuals of the ranges and bearings of tags, which are in no factor graph, against their estimates."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Closes the loop between a simulated team on a floor and the estimator, and assesses the drive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

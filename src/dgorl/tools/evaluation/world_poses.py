@@ -1,7 +1,5 @@
 """Explains why a run gave some robots no world pose at all."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from math import ceil, sqrt

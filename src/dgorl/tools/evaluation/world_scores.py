@@ -1,7 +1,5 @@
 """Scores the robots' own poses in the world frame against the ground truth, without any alignment."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Controls one agent process of a fleet. The process is started early, and then waits for its start time on stdin."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

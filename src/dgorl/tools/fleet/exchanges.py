@@ -1,7 +1,5 @@
 """Collects the statistics of a fleet's distributed optimizations from the agents' reports."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from itertools import pairwise

@@ -4,8 +4,6 @@ The agents are the same program that runs on real robots. They connect over loop
 the measurements of a log at any playback rate.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 import time

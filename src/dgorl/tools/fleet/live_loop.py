@@ -1,7 +1,5 @@
 """Runs a closed loop in real time: simulated sensors, and for each robot a real agent and a controller's process."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import sys
@@ -154,7 +152,7 @@ class _Robot(ExitStack):
     def _receive(self) -> None:
         try:
             self._answer = self._pipe.recv()
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             raise DgorlError(f"the controller of {self._name} has failed; see its traceback above") from None
         self._answered_at = time.monotonic()
         self._is_busy = False

@@ -1,7 +1,5 @@
 """Evaluates the output of a fleet: the estimates, the traffic, and whether all robots agree."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Write the figures of ``dgorl run``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A later fix says where the robots were at its own time. It may not say on which 
 The initial guesses are the replay's last hypotheses and the other side of every close pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Each round optimizes the poses, eliminates them by a Schur complement, and takes a Gauss–Newton step of the parameters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -15,8 +15,6 @@ Most parameters belong to one robot or one pair, and the prior links only those 
 block by block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import compress, groupby

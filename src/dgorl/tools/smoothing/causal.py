@@ -1,7 +1,5 @@
 """Collects from the checkpoints of a replay which robots were localized together, at which poses, and their faults."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise

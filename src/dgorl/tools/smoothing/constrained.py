@@ -7,8 +7,6 @@ Jacobians at trajectories without the insignificant relative motion, together wi
 and Roumeliotis, "Observability-based rules for designing consistent EKF SLAM estimators", IJRR 2010).
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

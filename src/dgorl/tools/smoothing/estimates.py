@@ -1,7 +1,5 @@
 """Converts a group's solution to the peer estimates and optimized graphs that the updates of a replay have."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The fixes in the graph of a whole log, which has no state for their lasting errors and therefore thins them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import floor, inf

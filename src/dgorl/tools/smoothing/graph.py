@@ -3,8 +3,6 @@
 Data that is left out keeps its row and only loses its weight, so that the arrays stay aligned with the core's window.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The heights of a smoothed log, from the reported ones and from the height offsets of the whole log."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import replace
 

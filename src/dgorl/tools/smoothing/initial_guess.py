@@ -5,8 +5,6 @@ none did, as before the initialization, the robots are tracked backward in time.
 that the robust kernel ignores the measurements. A forward pass then completes the ends in the same way.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress

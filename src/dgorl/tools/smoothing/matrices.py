@@ -1,7 +1,5 @@
 """Operations on the matrices of calibration parameters, of which a team of 20 robots has about 400."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The replay can miss a fault or accept a wrong pose, and the solution inherits both. Its covariance says nothing then.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl.estimator.optimization import native

@@ -6,8 +6,6 @@ absorb. Solving for the f of every block would take quadratic time. Their total 
 random combinations of blocks (Hutchinson's trace estimator).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import repeat

@@ -1,7 +1,5 @@
 """The smoothed pose of one piece relative to another at any times, with its covariance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The entry point of smoothing, and its result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -249,7 +247,7 @@ class Smoother:
         for _ in range(SMOOTHING.max_searches):
             batch = optimize_batch(view, sensors, priors, guesses)
             rivals = [find_rivals(solution) for solution in batch.solutions]
-            better = list(map(adopt_better, batch.solutions, rivals))
+            better = list(map(adopt_better, batch.solutions, rivals, strict=True))
             if not any(better):
                 break
             sensors = batch.sensors

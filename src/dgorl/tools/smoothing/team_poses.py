@@ -1,7 +1,5 @@
 """Places a robot in the team frame by its smoothed estimate of the world or of the reference robot."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The tuning values of smoothing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

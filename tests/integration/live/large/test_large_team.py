@@ -1,7 +1,5 @@
 """In a team larger than ``neighbourhood``, moving robots hold the data from within two hops."""
 
-from __future__ import annotations
-
 from hashlib import blake2b
 
 import pytest

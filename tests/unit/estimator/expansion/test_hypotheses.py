@@ -1,7 +1,5 @@
 """Distinct optima, their probabilities and agreement, and when a relative pose is well determined."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

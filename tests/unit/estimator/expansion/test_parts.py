@@ -3,8 +3,6 @@
 A large component takes part through an excerpt: a few of its trajectory segments with their marginal prior.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import numpy as np

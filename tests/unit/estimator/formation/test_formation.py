@@ -1,7 +1,5 @@
 """The output of stage 1: the links, the links that pass the motion constraint, and the rank of Algorithm 2."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

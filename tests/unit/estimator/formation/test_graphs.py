@@ -1,7 +1,5 @@
 """Tests the paper's measurement graphs (RPMG and ERPMG), and the contacts (per-pair link summaries) behind them."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

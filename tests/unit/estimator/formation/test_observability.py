@@ -1,7 +1,5 @@
 """Tests the paper's spectral observability test (Algorithm 2), which assumes measured relative positions."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

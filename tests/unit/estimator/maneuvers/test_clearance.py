@@ -1,7 +1,5 @@
 """Maneuvers are shortened, slowed or blocked so that robots keep their distance."""
 
-from __future__ import annotations
-
 from math import pi
 from types import SimpleNamespace
 

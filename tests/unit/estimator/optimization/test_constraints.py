@@ -1,7 +1,5 @@
 """Constrained optimization matches SciPy, and inactive constraints change nothing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Groups of robots without shared measurements are factorized separately, with the same results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise

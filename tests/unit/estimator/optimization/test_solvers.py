@@ -1,7 +1,5 @@
 """The native solver, g2o and GTSAM find the same optimum."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from functools import cache

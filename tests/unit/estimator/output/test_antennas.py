@@ -1,7 +1,5 @@
 """With several antennas per robot, ranges make the heading observable even at standstill."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

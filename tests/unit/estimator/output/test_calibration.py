@@ -1,7 +1,5 @@
 """The calibration of a checkpoint, as it is reported to the user."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

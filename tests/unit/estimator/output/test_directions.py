@@ -1,7 +1,5 @@
 """Descriptions of weakly observable directions, and the flip ambiguity of straight paths."""
 
-from __future__ import annotations
-
 from math import pi, radians
 
 import numpy as np

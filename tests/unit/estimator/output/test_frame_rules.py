@@ -1,7 +1,5 @@
 """Which frame a team uses, when a robot has a pose in it, and what counts as a jump."""
 
-from __future__ import annotations
-
 from math import inf, pi
 from types import SimpleNamespace
 

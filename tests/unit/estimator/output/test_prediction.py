@@ -1,7 +1,5 @@
 """Tests the outputs that a controller uses: velocities, predictions, reason codes and the jump counter."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from dataclasses import replace

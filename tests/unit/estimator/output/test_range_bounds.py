@@ -1,7 +1,5 @@
 """The newest ranges bound a peer's distance, whatever its pose says."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

@@ -1,7 +1,5 @@
 """Bounds on a distance allow for calibration, antennas, motion and outliers."""
 
-from __future__ import annotations
-
 from math import log, sqrt
 
 import numpy as np

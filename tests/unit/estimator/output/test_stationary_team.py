@@ -1,7 +1,5 @@
 """A stationary robot is reported to have an unobservable heading, and covariances stay bounded by the distance."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from hypothesis import given, settings

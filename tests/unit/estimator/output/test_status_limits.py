@@ -1,7 +1,5 @@
 """A peer's status follows from the long axis of its ellipse and from its heading."""
 
-from __future__ import annotations
-
 from math import degrees, inf, nan, radians
 from types import SimpleNamespace
 

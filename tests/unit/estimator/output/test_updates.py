@@ -1,7 +1,5 @@
 """The tracker gives nearly the optimum of the graph, which `optimize: every_update` computes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Gyro fusion, on the robot and in the measurement store."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The link model: NLOS bursts and stale values of ranges, and correlated shadowing of RSSI."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

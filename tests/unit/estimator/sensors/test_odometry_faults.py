@@ -1,7 +1,5 @@
 """The tracker's verdict on the wheels replaces the recent odometry faults, and corrects the odometry of every graph."""
 
-from __future__ import annotations
-
 from math import inf
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Rate limits keep a bounded subset of the measurements, independent of their arrival order."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """The store's gyro fusion equals one pass in time order, however the data arrives."""
 
-from __future__ import annotations
-
 from math import inf, sin
 
 import numpy as np

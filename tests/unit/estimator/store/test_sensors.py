@@ -1,7 +1,5 @@
 """Correcting measurements with the estimated calibration parameters."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

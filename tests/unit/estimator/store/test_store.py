@@ -1,7 +1,5 @@
 """The contents of the measurement store do not depend on duplicates, delays or arrival order."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The tracker estimates the noise of ranges, and keeps both sides of a pass that the data cannot tell apart."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

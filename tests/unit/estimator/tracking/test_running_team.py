@@ -1,7 +1,5 @@
 """A tracked team meets a wrong known pose, offsets of single links, a new odometry epoch and a full history."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """How an agent handles gyro lines, invalid values, clock steps and a growing team."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from pathlib import Path

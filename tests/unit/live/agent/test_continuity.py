@@ -1,7 +1,5 @@
 """The counter of jumps that an agent publishes never falls."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from dgorl import Localizer, Odometry

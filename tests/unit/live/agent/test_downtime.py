@@ -1,7 +1,5 @@
 """An agent that reads JSON lines turns the poses around its downtime into odometry."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from pathlib import Path

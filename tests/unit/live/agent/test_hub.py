@@ -1,7 +1,5 @@
 """One computer locates robots that each have their own clock."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """A repeated warning is logged once, and then as one count per minute."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

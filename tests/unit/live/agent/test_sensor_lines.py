@@ -1,7 +1,5 @@
 """Parsing and writing the JSON lines of a robot's own measurements."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from math import pi

@@ -1,7 +1,5 @@
 """The steady clock stays continuous when the wall clock jumps."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl.live.agent.robot_clock import SteadyClock

@@ -1,7 +1,5 @@
 """Clock synchronization from messages with unknown delays."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The acceptance of other robots' epochs."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl.live.gossip.epochs import ROBOTS_WAITING, EpochRegistry

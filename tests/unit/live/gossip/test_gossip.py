@@ -1,7 +1,5 @@
 """The gossip state machine: sending, requesting and accepting."""
 
-from __future__ import annotations
-
 import zlib
 
 import msgspec

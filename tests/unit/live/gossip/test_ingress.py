@@ -1,7 +1,5 @@
 """A robot accepts each signed message of its team once, up to a rate limit."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl.live.gossip.ingress import Ingress, MessageStamps

@@ -1,7 +1,5 @@
 """The evidence on which a robot ends its own epoch. Times are on its own clock."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

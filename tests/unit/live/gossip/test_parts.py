@@ -1,7 +1,5 @@
 """The building blocks of gossip: number sets, rate limits, loss estimates, stores and replay checks."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from random import Random
 

@@ -1,7 +1,5 @@
 """The priorities of push mode."""
 
-from __future__ import annotations
-
 from dgorl.live.gossip.bundle_store import BundleStore
 from dgorl.live.gossip.epochs import EpochRegistry
 from dgorl.live.gossip.messages import Requests

@@ -1,7 +1,5 @@
 """In a large team, a robot keeps only the bundles of nearby robots."""
 
-from __future__ import annotations
-
 from dgorl.live.gossip.messages import Digest
 from dgorl.live.gossip.neighbors import LINGER_S, LINK_TIMEOUT_S, MOST_NEAR, Links, Vicinity
 from dgorl.protocol.bundles.keys import Roster

@@ -1,7 +1,5 @@
 """The bridge's subscriptions and publishers, tested with a node that needs no network."""
 
-from __future__ import annotations
-
 import ast
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """The node passes the commands of one topic through the guard."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from math import nan

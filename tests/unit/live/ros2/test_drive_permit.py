@@ -1,7 +1,5 @@
 """Nav2's collision monitor has a current source only while the robot's pose is good."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace as with_values
 from math import inf, nan

@@ -1,7 +1,5 @@
 """The node's transform and status in a team with fixes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

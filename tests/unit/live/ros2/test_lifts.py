@@ -1,7 +1,5 @@
 """A base's flag and an IMU's sway act like `carried` and `moved`, in the node and in bags alike."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """With the map that `dgorl inspect --write` makes, the node and the bag reader give the same measurements."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import astuple
 from math import degrees

@@ -1,7 +1,5 @@
 """With --localizer, a node gives Nav2 a transform that never stops, and a latched pose."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace as with_values
 from pathlib import Path

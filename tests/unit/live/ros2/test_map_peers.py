@@ -1,7 +1,5 @@
 """On a map, the uncertainty of a robot's own heading does not widen the regions of its peers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

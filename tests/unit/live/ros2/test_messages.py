@@ -1,7 +1,5 @@
 """Estimates are converted to correct ROS 2 messages."""
 
-from __future__ import annotations
-
 from math import cos, pi, sin
 
 import msgspec

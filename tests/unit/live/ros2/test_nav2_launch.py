@@ -1,7 +1,5 @@
 """The launch file for Nav2 wires its nodes safely. These tests replace ROS's launch system by plain records."""
 
-from __future__ import annotations
-
 import runpy
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Peers become point clouds that mark and clear a costmap as Nav2's obstacle layer does."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A peer's pose and its transform carry the height that is known."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The transform keeps its last good value while the estimate is less certain than dead reckoning."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

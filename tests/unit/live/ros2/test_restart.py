@@ -1,7 +1,5 @@
 """The poses of the odometry carry a robot's world pose over a restart of its node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from math import atan2

@@ -1,7 +1,5 @@
 """Live topics become the agent's JSON lines, with the same map and conventions as bags."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from math import nan

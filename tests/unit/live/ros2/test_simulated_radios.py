@@ -1,7 +1,5 @@
 """A node gives another simulator's robots ranges, from their true poses."""
 
-from __future__ import annotations
-
 from math import hypot, pi
 from pathlib import Path
 from typing import Any

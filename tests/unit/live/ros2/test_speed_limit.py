@@ -1,7 +1,5 @@
 """With a site map, a localizer publishes its margin, and slows or stops Nav2 while that is small."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from dataclasses import replace

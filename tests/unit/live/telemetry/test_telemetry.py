@@ -1,7 +1,5 @@
 """Encoding, decoding and validating telemetry."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 

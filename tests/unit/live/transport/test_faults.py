@@ -1,7 +1,5 @@
 """Simulated network faults are reproducible and have the configured rates."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Which changes of a machine's network addresses require the transport to reconnect."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

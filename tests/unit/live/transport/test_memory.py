@@ -1,7 +1,5 @@
 """The in-memory network delivers messages to the robots in range."""
 
-from __future__ import annotations
-
 from tests.support.live.memory import Air
 
 

@@ -1,7 +1,5 @@
 """The network settings select and configure the transport."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Ranges to anchors are read if the settings or the map declare the anchors as beacons."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

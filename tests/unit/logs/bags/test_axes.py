@@ -1,7 +1,5 @@
 """Odometry in other axis conventions is converted to REP 103, or the error names the map key to set."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Header timestamps are kept where they agree, shifted where a clock is offset, and replaced only if they jump."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

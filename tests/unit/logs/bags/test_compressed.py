@@ -1,7 +1,5 @@
 """Compressed ROS 1 chunks and compressed rosbag2 files without their folder are read."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 The definitions follow the drivers' packages, and include some fields that DGORL does not use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import inf, nan, sqrt
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Split, per-robot, renamed and damaged bags give everything that they contain, and report what is lost."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing

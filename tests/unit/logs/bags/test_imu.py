@@ -1,7 +1,5 @@
 """IMU messages become yaw rates about the robot's vertical axis, however the IMU is mounted."""
 
-from __future__ import annotations
-
 from math import degrees
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """RViz's initial poses in a bag are an operator's poses."""
 
-from __future__ import annotations
-
 from math import nan
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Each section and key of a map is applied to a bag that was made for it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from math import cos, pi, radians, sin

@@ -1,7 +1,5 @@
 """The start of MRCLAM 6 gives the same log and estimates as a folder and as a bag of each format."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Odometry is found in TF, PX4, twists and shared topics, and lost tracking leaves a gap."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import cos, nan, pi, sin
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Obstacle sensors and anchors are not taken for other robots."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tags, anchors and DGORL's own topics in a bag are not taken for robots."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

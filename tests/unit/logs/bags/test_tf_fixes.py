@@ -1,7 +1,5 @@
 """The transforms of a SLAM system give fixes."""
 
-from __future__ import annotations
-
 from math import nan
 from pathlib import Path
 

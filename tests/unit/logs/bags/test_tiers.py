@@ -1,7 +1,5 @@
 """A bag of two real robots with UWB radios is read without a map, and agrees with its conversion to a log folder."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Pose graphs and trajectories survive a round trip, and the programs that they are meant for can read them."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from pathlib import Path

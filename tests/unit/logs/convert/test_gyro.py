@@ -1,7 +1,5 @@
 """Gyro samples, the gyro-aided flag and odometry types survive conversion, or are fused with a note."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

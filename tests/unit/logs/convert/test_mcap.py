@@ -1,7 +1,5 @@
 """A log survives a round trip through MCAP, and other programs can read the file."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -1,7 +1,5 @@
 """A template of an MCAP message gives the bytes that the serializer gives."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

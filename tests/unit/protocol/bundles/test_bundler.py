@@ -1,7 +1,5 @@
 """A robot's own measurements become bundles."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import pi
 

@@ -1,7 +1,5 @@
 """Bundles are encoded without loss, and invalid ones are rejected."""
 
-from __future__ import annotations
-
 import struct
 from dataclasses import replace
 

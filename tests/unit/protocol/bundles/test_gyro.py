@@ -1,7 +1,5 @@
 """Gyro samples are fused on the robot, and the result survives the wire format."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl import se2

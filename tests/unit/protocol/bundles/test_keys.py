@@ -1,7 +1,5 @@
 """Key files, public keys and signature checks."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Fixtures that keep journals on a RAM disk where possible, because these tests write often."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 

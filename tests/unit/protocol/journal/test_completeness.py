@@ -1,7 +1,5 @@
 """A sound journal is never set aside, and it opens whole unless its reader says what is missing."""
 
-from __future__ import annotations
-
 import resource
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Journals survive power cuts, kills and corruption."""
 
-from __future__ import annotations
-
 import contextlib
 import multiprocessing
 import os

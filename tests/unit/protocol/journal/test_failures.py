@@ -1,7 +1,5 @@
 """SQLite's errors are recognized by their result code, and by their message where Python provides no code."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

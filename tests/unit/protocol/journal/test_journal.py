@@ -1,7 +1,5 @@
 """A journal keeps everything that was sent and never reuses a sequence number."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

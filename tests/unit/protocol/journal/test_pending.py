@@ -1,7 +1,5 @@
 """Buffered entries and SQLite's locks survive other processes and crashes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Only its owner can read a journal, which holds the paths of all robots and tagged people."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

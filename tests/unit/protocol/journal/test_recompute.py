@@ -1,7 +1,5 @@
 """The ``data`` column, and the feed that passes whole bundles to the estimator."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

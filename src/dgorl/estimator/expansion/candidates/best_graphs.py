@@ -11,8 +11,6 @@ nothing about scores that come from geometry. Localization from ranges is NP-har
 is not known to be in NP.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -5,8 +5,6 @@ measurements between bodies with three unknowns each, which can be solved thousa
 guesses for the full factor graph, which uses every measurement and can deform every trajectory.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -5,8 +5,6 @@ and b of two bodies fit together: θ(a, b) = log N(e; 0, s²I + J_a P_a J_aᵀ +
 of the measurements between them, s is their σ, J their Jacobians and P the candidates' covariances.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import sqrt
 from random import Random

@@ -6,8 +6,6 @@ and A* finds their best combinations. The remaining bodies are then added one af
 of a hypothesis is searched for again in turn, given the poses of the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import islice
 from math import inf

@@ -7,8 +7,6 @@ ranges give the distance but not the side. The two solutions differ by a local d
 is too small to appear as different candidate poses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from itertools import combinations
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The robots' trajectories as rigid shapes, which the search for initial guesses translates and rotates."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

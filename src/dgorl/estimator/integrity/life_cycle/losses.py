@@ -1,7 +1,5 @@
 """What each piece of evidence costs a robot, and the one function that takes its poses for that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import NamedTuple

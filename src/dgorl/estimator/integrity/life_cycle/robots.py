@@ -4,8 +4,6 @@ No state is final. Whenever a robot does not fit, its older data is dropped. It 
 its recent data is good. Blocked links are no evidence against it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto

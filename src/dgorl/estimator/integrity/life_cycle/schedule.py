@@ -3,8 +3,6 @@
 Only time in which its measurements could reveal a wrong pose counts.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from dgorl.estimator.expansion.tuning import SEARCH

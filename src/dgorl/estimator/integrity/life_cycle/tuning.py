@@ -1,7 +1,5 @@
 """The time limits of the life cycle."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -10,8 +10,6 @@ longest range. In a large team, only the neighborhood is checked. A restart of t
 Walls cut links too, so a link that the site map shows blocked is no evidence.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The tuning values for silent radios."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """The calibration parameters of a factor graph, and the linear effect of each on its factors."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The likelihood of the calibration parameters in a factor graph, and how its poses follow them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace

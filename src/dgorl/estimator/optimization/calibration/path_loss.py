@@ -5,8 +5,6 @@ a local optimizer cannot correct the model. This module therefore estimates both
 positions, on a grid and without an initial guess.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -5,8 +5,6 @@ accurate, slightly off or far off, and the groups are linked by whether somebody
 search uses a Gaussian with the variance of that mixture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum
 from math import inf, sqrt

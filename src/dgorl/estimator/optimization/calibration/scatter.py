@@ -4,8 +4,6 @@ If the stated noise is too small, the optimizer absorbs part of the error and th
 Neither has much effect on these differences, and nor has a wrong pose.
 """
 
-from __future__ import annotations
-
 from math import sqrt
 
 import numpy as np

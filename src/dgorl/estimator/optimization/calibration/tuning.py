@@ -1,7 +1,5 @@
 """The tuning values of online calibration."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

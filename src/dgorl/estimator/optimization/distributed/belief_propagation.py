@@ -13,8 +13,6 @@ Messages are not damped, because damping slowed convergence and did not prevent 
 instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

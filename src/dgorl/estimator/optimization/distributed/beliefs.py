@@ -7,8 +7,6 @@ long sliding windows. The poses themselves are all sent, so the interpolation ca
 the optimum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple

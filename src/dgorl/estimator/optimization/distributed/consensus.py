@@ -8,8 +8,6 @@ cannot fix this, since the last message of any exchange may be lost. :class:`Pus
 It is ratio consensus with running sums (Hadjicostis, Vaidya and Domínguez-García, 2016).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Annotated

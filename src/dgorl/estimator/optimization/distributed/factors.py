@@ -4,11 +4,9 @@ A robot keeps the factors that involve only itself: its odometry and its known i
 robots are known to both. A marginalization prior is one factor that all of its robots share.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -19,7 +17,6 @@ from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.se2 import Array
 
 Members = tuple[int, ...]
-Pairwise = TypeVar("Pairwise", RelativePoses, Scalars)
 
 
 class Linear(NamedTuple):
@@ -156,7 +153,7 @@ def _renumbered(problem: Problem, members: Members, free: Indices) -> SharedFact
     return SharedFactors(members, poses, problem.initial[constants], (*family, *curvatures))
 
 
-def _reindex(factors: Pairwise, number: Indices) -> Pairwise:
+def _reindex[Pairwise: (RelativePoses, Scalars)](factors: Pairwise, number: Indices) -> Pairwise:
     return replace(factors, i=number[factors.i], j=number[factors.j])
 
 

@@ -5,8 +5,6 @@ stochastic. Assumption 2 requires its diagonal and all of its nonzero entries to
 the links of each block of T rounds, from sT to (s + 1)T − 1, to form a strongly connected graph.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import numpy as np

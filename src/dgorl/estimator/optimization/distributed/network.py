@@ -1,7 +1,5 @@
 """A simulated team network that loses messages at random in each round."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -4,8 +4,6 @@ On a real network, rounds are not synchronized and links can fail in only one di
 uses each neighbor's newest belief, and consensus uses push-sum. Robots are identified by their index in ``owner``.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import numpy as np

@@ -14,8 +14,6 @@ The method serves as a reference. It converges slowly where precise sensors make
 raw measurements gives the exact optimum in as many rounds as the diameter of the network.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Protocol, cast
 

@@ -1,7 +1,5 @@
 """Runs a distributed optimization over a simulated lossy network, and compares it with the centralized optimum."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Simulated teams that optimize a graph in synchronous rounds and count the bytes that they send."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import numpy as np

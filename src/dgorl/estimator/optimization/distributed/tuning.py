@@ -1,7 +1,5 @@
 """The tuning values of the distributed solvers and of their simulated network."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -5,8 +5,6 @@ holds an estimate z of all poses of the team. The pose increments are S z, where
 robot. It scales that robot's own Hessian block to n · I for n robots, so that one step size suits all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ component that has sighted it can absorb it. Two components that know the positi
 aligned with each other. Beacons are identified by name, so this alignment is unique.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The members of a component are its segments and, if it is known, the world frame.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Extends the trajectories by odometry, and merges components that a known or measured relative pose connects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ about a stationary one. Priors relative to the world would hold only tangents of
 points would add up to heading information that was never measured.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Constraints on the poses of a sliding window, from the configured limits on team diameter, speed and workspace."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """Optimization of a sliding window, and marginalization of its old poses into a prior."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial

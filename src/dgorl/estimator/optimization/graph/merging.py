@@ -5,8 +5,6 @@ seen (``beacon_maps``), or accepted hypotheses (``expansion.merge``). The merged
 optimization, which uses all measurements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import product

@@ -7,8 +7,6 @@ known to 0.1 rad. A peer's pose therefore has two covariances. One is in the tan
 covariance of (x, y, theta), which includes a second-order term.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -49,7 +47,7 @@ def relative_to(poses: Array, covariance: Array, ego: int) -> list[Relative]:
 
     ``poses`` (N, 3) share one frame, and ``covariance`` (3N, 3N) is the joint covariance of their right perturbations.
     """
-    return list(map(Relative, *_core.relative(poses, covariance, ego, GRAPH.second_order_inflation)))
+    return list(map(Relative, *_core.relative(poses, covariance, ego, GRAPH.second_order_inflation), strict=True))
 
 
 def first_order(pose: Array, tangent: Array) -> Array:
@@ -104,7 +102,8 @@ class Tags(NamedTuple):
         tangents = self.covariances[first:] + back @ self.covariances[own] @ back.swapaxes(1, 2)
         linear = first_order(poses, tangents)
         # No range is measured from the origin of the world, so errors are no arcs around it.
-        seen = map(Relative, poses, linear if ego == WORLD_KEY else with_second_order(poses, linear), tangents)
+        covariances = linear if ego == WORLD_KEY else with_second_order(poses, linear)
+        seen = map(Relative, poses, covariances, tangents, strict=True)
         return {tag.name: (tag, list(islice(seen, len(tag.modes)))) for tag in self.states if tag.modes}
 
 

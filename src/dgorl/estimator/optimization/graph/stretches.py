@@ -4,8 +4,6 @@ A search that does not estimate the radios' offsets does this only if the radios
 offset for an obstacle. A whole stop of both robots counts as one step of the chain.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

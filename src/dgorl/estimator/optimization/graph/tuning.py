@@ -1,7 +1,5 @@
 """The tuning values of the sliding window, its marginalization and the merging of components."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

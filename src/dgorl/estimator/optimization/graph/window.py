@@ -8,8 +8,6 @@ RSSI has fading with the variance W, and shadowing with the variance V and a cor
 values have the correlation ρ, each gets the variance W + V (1 + ρ) / (1 − ρ).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Turns a saved state into the first checkpoint of a new estimator."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Takes the saved state from a checkpoint."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from dgorl.estimator.integrity.life_cycle.robots import State

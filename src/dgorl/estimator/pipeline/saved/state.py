@@ -1,7 +1,5 @@
 """The saved state as plain data, which a journal stores as JSON. Times are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 

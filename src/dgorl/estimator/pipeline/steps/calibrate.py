@@ -4,8 +4,6 @@ It is the tracker's. Before robots are merged, their hypotheses estimate what th
 path-loss model, and noise that far exceeds the stated.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from functools import reduce

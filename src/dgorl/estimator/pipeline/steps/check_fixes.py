@@ -1,7 +1,5 @@
 """Finds what the fixes, and the robots that have their poses from them, say about the world poses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests the world poses against the walls of the site map, and adds the findings to their records."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import replace
 from math import inf

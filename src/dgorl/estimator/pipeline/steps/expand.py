@@ -1,7 +1,5 @@
 """The search step of a checkpoint: locate the components relative to each other, and track those that merge."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import inf

@@ -1,7 +1,5 @@
 """Keeps the record of each world pose, and lets the table of verdicts act on a checkpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Reports whether the robots that no track has fit the hypotheses of the search."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from dgorl.estimator.expansion.hypotheses import HypothesisSet

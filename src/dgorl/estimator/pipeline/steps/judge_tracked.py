@@ -1,7 +1,5 @@
 """Reports what the tracker has shown about each robot since the previous checkpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from dataclasses import replace
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The steps of a checkpoint that run Monte Carlo localization for the robots without a world pose, and place them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import inf

@@ -3,8 +3,6 @@
 The known positions are priors at the start of the beacons' trajectories, so they leave the sliding window in time.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

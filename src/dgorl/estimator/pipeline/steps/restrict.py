@@ -4,8 +4,6 @@ A robot that leaves the neighborhood is marginalized out of its component, which
 others. A robot that returns is initialized again like any new robot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise

@@ -9,8 +9,6 @@ Robots that know their world positions well enough do not split. After a split, 
 keeps tracking the world, and the search ignores the older measurements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The tracking steps of a checkpoint: follow the tracks of the previous one, and take over what the tracker found."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import chain

@@ -6,8 +6,6 @@ doubt, which brings a verification at once. After 30 s of mismatch, the result o
 any case. Beacons take no part in a verification, and RSSI alone cannot decide one in 30 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Weighs the levels of flying robots during a search, and adopts distant ones that win."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

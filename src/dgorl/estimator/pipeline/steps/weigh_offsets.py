@@ -3,8 +3,6 @@
 While both priors fit, the radios are in doubt, and the published covariance covers both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ Poses from the search, fixes, a saved state and every other source go through it
 their source has ignored. Refusals are logged at the level ``DEBUG``.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterator, Sequence, Set
 from contextlib import contextmanager
@@ -176,7 +174,7 @@ def refusing_undetermined(origin: Origin, keys: Collection[SegmentKey], stamp: f
     """Refuse the poses of some segments if their preparation fails numerically. The parts then stay apart."""
     try:
         yield
-    except (Undetermined, np.linalg.LinAlgError):
+    except Undetermined, np.linalg.LinAlgError:
         refuse(origin, keys, stamp, Refusal.UNDETERMINED)
 
 

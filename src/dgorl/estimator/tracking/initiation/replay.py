@@ -10,8 +10,6 @@ more than 25 % of its distance. That happens where the measurements fit a whole 
 has only driven straight.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import replace
 from math import floor, inf, nextafter

@@ -1,7 +1,5 @@
 """By how much the covariance of a proposed pose is widened."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

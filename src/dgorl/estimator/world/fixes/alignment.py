@@ -1,7 +1,5 @@
 """Finds the pose of a component in the world frame from the fixes of its robots."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import pi
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Names the fixes and the operator's poses that are not used. Nothing in the estimator reads these faults."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 from dgorl.estimator.integrity.life_cycle.tuning import LIFE_CYCLE

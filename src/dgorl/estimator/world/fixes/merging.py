@@ -1,7 +1,5 @@
 """Merges the components that have fixes with the world, and through it with each other."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from math import hypot

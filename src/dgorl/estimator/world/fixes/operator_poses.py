@@ -1,7 +1,5 @@
 """Finds the poses that an operator has set, and decides which of them are fused, replace the estimate, or wait."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import hypot
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What the fixes of each second do to the tracks between two checkpoints, apart from correcting them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Replaces a world pose at once, by an operator's or by a correction before the robot has moved."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence, Set
 from math import hypot
 

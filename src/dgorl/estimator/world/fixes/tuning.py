@@ -1,7 +1,5 @@
 """The tuning values for fixes. The model of their errors is in ``sensors.statistics``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from dgorl.estimator.tracking.tuning import TRACKING

@@ -1,7 +1,5 @@
 """Continues a cloud of particles for each robot without a world pose."""
 
-from __future__ import annotations
-
 from _blake2 import blake2b  # Importing hashlib would load a second copy of OpenSSL.
 from collections.abc import Mapping, Set
 from math import floor, hypot, inf, log

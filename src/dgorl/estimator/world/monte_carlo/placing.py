@@ -1,7 +1,5 @@
 """Gives world poses to the robots whose particles agree, and tests the world poses that others propose."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The tuning values of Monte Carlo localization. What it assumes about obstacles is in ``sensors.statistics``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Lays a robot's path on the site map. Points are complex numbers x + iy in meters."""
 
-from __future__ import annotations
-
 from math import ceil, tau
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Tests one robot's path against the walls, and adds what it finds to the record of its world pose."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import inf, sqrt
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The tuning values of the test against the walls."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

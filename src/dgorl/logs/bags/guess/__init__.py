@@ -1,7 +1,5 @@
 """Infers which topics of a bag hold which measurements, from topic names, message types and a sample of messages."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType

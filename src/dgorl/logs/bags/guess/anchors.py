@@ -1,7 +1,5 @@
 """Infers the tags of a bag that has no odometry, from their ranges to the declared beacons."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Infers the robots of a bag, with the odometry, gyro and ground truth of each."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

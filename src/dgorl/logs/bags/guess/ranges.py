@@ -1,7 +1,5 @@
 """Infers which topics hold ranges between robots, as opposed to distances to obstacles."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence

@@ -4,8 +4,6 @@ A driver may spell a field differently in ROS 1 and ROS 2 (``UWB_ID1``, ``uwb_id
 ignored.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 
@@ -61,7 +59,7 @@ def _spelled(definitions: Definitions, kind: str, path: str) -> str | None:
             names = {_plain(known): known for known in fields_of(definitions, at)}
             found.append(f"{names[_plain(name)]}{bracket}{index}")
             field(definitions, kind, ".".join(found))
-        except (FieldError, KeyError):
+        except FieldError, KeyError:
             return None
     return ".".join(found)
 

@@ -1,7 +1,5 @@
 """Infers which robot each radio ID belongs to, from the namespace that reports it and the numbers in robot names."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The interface that the readers of ROS 1, MCAP and SQLite bag files share."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """MCAP files with ROS 1 or ROS 2 messages. A record consists of an opcode, a length and the content."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from struct import Struct

@@ -3,8 +3,6 @@
 A record consists of a header with named fields and a data block, each preceded by its length.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from struct import Struct
 from typing import BinaryIO

@@ -1,7 +1,5 @@
 """The SQLite storage of rosbag2 (``.db3``)."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from collections.abc import Callable, Collection, Iterator
@@ -72,7 +70,7 @@ class SqliteFile(StorageFile):
                 self._last_id = row
                 self.channels[key].count += 1
                 self._cover(time, time)
-        except (sqlite3.DatabaseError, KeyError):
+        except sqlite3.DatabaseError, KeyError:
             if not self._last_id:
                 raise
             count = sum(channel.count for channel in self.channels.values())

@@ -4,8 +4,6 @@ The pose is T_w_r · Exp(ξ), where ξ has the covariance ``dependent + independ
 with the errors of other robots in an unknown way. The independent part is not correlated with them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

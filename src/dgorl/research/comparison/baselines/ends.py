@@ -1,7 +1,5 @@
 """The sensor positions of measurements, for the baselines, which do not use the estimator's sliding window."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Creates the baselines by name."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Literal, get_args

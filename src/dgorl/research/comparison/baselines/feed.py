@@ -3,8 +3,6 @@
 Where only one measurement per time interval is kept (thinning), it is delivered after that interval has ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from math import ceil

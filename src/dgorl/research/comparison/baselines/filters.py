@@ -1,7 +1,5 @@
 """Dead reckoning, which is also the base class of the filters that keep one Gaussian per robot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby

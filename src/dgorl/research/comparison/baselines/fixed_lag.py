@@ -6,8 +6,6 @@ equally accurate and several times slower. For speed, both directions of a link 
 blocks of 5 s, and the relinearization threshold is tuned for each sensor.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass

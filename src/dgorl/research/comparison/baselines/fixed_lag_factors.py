@@ -5,8 +5,6 @@ slope as the RSSI measurement at the predicted distance. It runs at C++ speed, b
 line instead of the logarithm. A "callback" factor is implemented in Python, and it is exact with every robust kernel.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds the poses, odometry factors and pose priors that each update adds to GTSAM's smoother."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import floor
 from typing import Any

@@ -6,8 +6,6 @@ bound. This is split covariance intersection. With I = 0 it is plain covariance 
 naive fusion. Fusing peers one at a time would inflate the measurement noise as well.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Gives the baselines the same gyro-aided odometry that DGORL uses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from dgorl.estimate import Estimate

@@ -5,8 +5,6 @@ fuses all measurements that involve it in one update, and keeps only its own pos
 of its covariance. Minimizing the position trace instead sacrifices the heading, and fails with precise ranges.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

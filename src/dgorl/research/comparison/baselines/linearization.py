@@ -1,7 +1,5 @@
 """Linearizes measurements between robots for the filter baselines."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

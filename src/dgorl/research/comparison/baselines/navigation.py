@@ -4,8 +4,6 @@ Each robot compares its altimeter with a known elevation map in a point-mass fil
 Gaussian. It fuses measurements of its peers by split covariance intersection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

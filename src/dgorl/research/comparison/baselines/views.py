@@ -1,7 +1,5 @@
 """Computes relative poses from the individual beliefs of a filter baseline."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

@@ -4,8 +4,6 @@ CPU time is stored in multiples of a reference calculation from the same run, so
 Results are stored per graph, so that runs with different numbers of graphs can be compared.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The named benchmark cases: factor graphs for timing solvers, and simulated teams for timing localizer updates."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Literal, get_args
 

@@ -5,8 +5,6 @@ nothing, and the difference between their counts belongs to the call. Counting i
 call, because it slows the program down considerably.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -1,7 +1,5 @@
 """Counts the instructions of the solver and of updates with callgrind. The counts do not depend on machine load."""
 
-from __future__ import annotations
-
 import json
 import os
 import pickle

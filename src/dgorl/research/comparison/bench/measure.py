@@ -1,7 +1,5 @@
 """Measures one benchmark case and summarizes the result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from math import sqrt

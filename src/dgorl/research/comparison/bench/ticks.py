@@ -1,7 +1,5 @@
 """Compares one robot's updates with those of GTSAM's fixed-lag smoother on the same measurements."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Mapping, Sequence

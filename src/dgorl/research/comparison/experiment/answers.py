@@ -4,8 +4,6 @@ RMSE is pooled over robots, peers and simulation steps from step 10 on. With unk
 whose position has been determined. Intervals are 95 % bootstrap intervals over trials.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

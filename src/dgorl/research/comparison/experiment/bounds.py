@@ -4,8 +4,6 @@ The bound is J Λ⁻¹ Jᵀ, where Λ is the Fisher information of the whole fac
 up to each update, without a sliding window or robust kernels. Known initial poses contribute their priors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The rows of the table that compares the paper's claims with measurements, and helpers that compute them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

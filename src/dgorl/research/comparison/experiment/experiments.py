@@ -1,7 +1,5 @@
 """Plans the trials of the paper's experiment, runs them in parallel and combines their results."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
@@ -104,7 +102,7 @@ def available(estimator: str) -> bool:
 
 def compute(
     trials: Sequence[Trial], cache: FinishedTrials, workers: int, cluster: str | None = None
-) -> Generator[Trial, None, None]:
+) -> Generator[Trial]:
     """Run and cache the trials that are not in the cache yet. Yield every trial once it is available.
 
     Raises DgorlError if the cluster cannot be reached or runs a different version.

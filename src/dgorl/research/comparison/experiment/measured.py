@@ -1,7 +1,5 @@
 """The CPU measurements of the experiment: one robot's process, and the comparison of solvers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

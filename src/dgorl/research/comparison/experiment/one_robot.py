@@ -4,8 +4,6 @@ The time covers adding all robots' measurements, updating, reading all peers and
 startup, the simulation, and the network, signatures and journal of a live agent.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

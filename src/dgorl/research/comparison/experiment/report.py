@@ -1,7 +1,5 @@
 """Writes the claims table as claims.md and claims.json."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict

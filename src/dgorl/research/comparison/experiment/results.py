@@ -4,8 +4,6 @@ A file's name is a hash of the trial's definition and of the program, so results
 never reused. Files are written atomically.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from dataclasses import asdict
@@ -63,7 +61,7 @@ class FinishedTrials:
             schema = parquet().read_schema(self._path(trial, ERRORS))
             parquet().read_schema(self._path(trial, TIMINGS))
         # pyarrow raises subclasses of ValueError.
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return bool(schema.metadata.get(b"trial") == definition(trial).encode())
 

@@ -4,8 +4,6 @@ Each simulated robot has 6 keyframes and measures RSSI only along the links of t
 1.5 m and 0.1 rad. In every round, 30 % of the links fail in both directions.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace

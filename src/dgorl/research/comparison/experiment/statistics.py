@@ -3,8 +3,6 @@
 Errors within a trial are correlated, so whole trials are resampled instead of single updates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -3,8 +3,6 @@
 The errors depend only on the trial's definition. CPU times vary, so they are kept in a separate table.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Runs tasks in worker processes or on a Dask cluster."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal
@@ -9,12 +7,9 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from contextlib import contextmanager
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
-
-A = TypeVar("A")
-B = TypeVar("B")
 
 THREADS = ("OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS", "MKL_NUM_THREADS")
 """The environment variables that limit each worker to one thread.
@@ -23,7 +18,7 @@ The matrices are small, and threading would change the last digits of sums.
 """
 
 
-def on_processes(run: Callable[[A], B], tasks: Sequence[A], workers: int) -> Generator[tuple[A, B], None, None]:
+def on_processes[A, B](run: Callable[[A], B], tasks: Sequence[A], workers: int) -> Generator[tuple[A, B]]:
     """Yield each task with its result as soon as a worker process finishes it.
 
     Closing the generator terminates the workers. A caller that can be interrupted must close it, or the program waits
@@ -48,7 +43,7 @@ def on_processes(run: Callable[[A], B], tasks: Sequence[A], workers: int) -> Gen
             raise
 
 
-def on_cluster(run: Callable[[A], B], tasks: Sequence[A], address: str) -> Generator[tuple[A, B], None, None]:
+def on_cluster[A, B](run: Callable[[A], B], tasks: Sequence[A], address: str) -> Generator[tuple[A, B]]:
     """Yield each task with its result from the Dask cluster whose scheduler is at ``address``.
 
     Raises MissingExtraError if Dask is not installed, and DgorlError if the scheduler does not answer.

@@ -1,7 +1,5 @@
 """Write all figures of ``dgorl paper``, and prepare the summary for its report."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

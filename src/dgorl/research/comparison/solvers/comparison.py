@@ -1,7 +1,5 @@
 """Times several solvers on the same graphs, with the same initial guesses and the same cost function."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 Only the solver comparison uses this. Calling g2o through Python factors would make it unfairly slow.
 """
 
-from __future__ import annotations
-
 import ctypes
 import hashlib
 import os

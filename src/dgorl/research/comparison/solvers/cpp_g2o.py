@@ -1,7 +1,5 @@
 """Calls the g2o solver in ``edges.cpp`` through ctypes."""
 
-from __future__ import annotations
-
 import ctypes
 from ctypes import c_double, c_int32, c_int64, c_void_p
 

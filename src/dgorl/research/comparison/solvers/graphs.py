@@ -1,7 +1,5 @@
 """Builds the factor graphs for the solver comparison from sliding windows of simulated teams."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

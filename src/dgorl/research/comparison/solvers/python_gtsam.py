@@ -1,7 +1,5 @@
 """Solves a graph with GTSAM from Python. GTSAM has no RSSI factor, so that factor is written in Python."""
 
-from __future__ import annotations
-
 import time
 from math import cos, hypot, log, sin
 from typing import Any

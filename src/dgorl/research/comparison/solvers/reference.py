@@ -1,7 +1,5 @@
 """A fixed calculation that measures the current speed of the machine, to make CPU times comparable."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The input and output format that all compared solvers share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

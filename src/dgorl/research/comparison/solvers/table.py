@@ -1,7 +1,5 @@
 """The result table of a solver comparison, and its summary."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Tries the repairs on a log, and turns the result into findings. Only a proved repair has settings to write."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """The repairs that are tried. Each says how it changes the measurements, and what to tell the user."""
 
-from __future__ import annotations
-
 import cmath
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

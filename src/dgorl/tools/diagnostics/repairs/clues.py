@@ -1,7 +1,5 @@
 """Reads from single streams which repairs are worth trying, and at what size. The judge decides about them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 

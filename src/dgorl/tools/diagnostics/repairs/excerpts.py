@@ -1,7 +1,5 @@
 """Chooses a few windows of a log, and returns the measurements of one of them after a change."""
 
-from __future__ import annotations
-
 import cmath
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence

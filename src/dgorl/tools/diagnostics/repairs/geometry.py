@@ -1,7 +1,5 @@
 """The checks that need the judge's poses: the shadow of an antenna, and the initial poses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from math import degrees, remainder, tau
 

@@ -4,8 +4,6 @@ The search finds the poses, and its evidence is a quick first score. The tracker
 poses, and predicts each range with its models of noise, NLOS and calibration. Only its score accepts a repair.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum

@@ -4,8 +4,6 @@ Raising one antenna at a time finds neither, because the other links still misfi
 guessed on its own, by aligning the odometry of its two ends at several vertical distances.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

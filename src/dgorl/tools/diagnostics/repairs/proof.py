@@ -1,7 +1,5 @@
 """Replays a part of a log with and without its repairs, because only the whole estimator can show that they help."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Chooses among the repairs. The search's evidence screens them and finds their sizes, and the tracker accepts one."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace

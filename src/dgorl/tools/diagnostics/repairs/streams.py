@@ -1,7 +1,5 @@
 """A log's odometry, gyro samples and ranges by robot, and the changes that a repair makes to them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace

@@ -1,7 +1,5 @@
 """Brings the measurements of a journal with ``clock: estimated`` roughly onto the clock of the robot that wrote it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf
 

@@ -1,7 +1,5 @@
 """The thresholds with which repairs are tried and accepted. A gain is a log likelihood ratio, in nats."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Convert the records of a run into the plain, rounded data that report.js draws."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
@@ -309,7 +307,7 @@ def _encode_pair(record: PairRecord, rows: Rows, messages: dict[tuple[str, str],
         "as_tag": "".join("01"[each] for each in as_tag.tolist()),
         "stalled": "".join("01"[each] for each in stalled.tolist()),
         "is_tag": record.is_tag,
-        "has_heading": "".join("01"[known] for known in map(has_heading, covariance, statuses)),
+        "has_heading": "".join("01"[known] for known in map(has_heading, covariance, statuses, strict=True)),
         "position_error": column(_take(np.hypot(*position_error(record).T), rows)),
         "heading_error": column(np.where(as_tag, np.nan, _take(np.degrees(heading_error(record)), rows)), 1),
         "height": None if record.height is None else _columns(_take(record.height, rows)),

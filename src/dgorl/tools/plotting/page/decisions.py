@@ -1,7 +1,5 @@
 """The estimator's events and its trace, as the report draws them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil
 from typing import Any

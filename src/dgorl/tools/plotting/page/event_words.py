@@ -1,7 +1,5 @@
 """Puts the estimator's events into plain sentences. A code that the tables lack is spelled out."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The section on the floor, as plain data for floor.js."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Sequence
 from typing import Any

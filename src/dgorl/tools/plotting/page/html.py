@@ -1,7 +1,5 @@
 """Write the report as one HTML file that includes its scripts and data, so that it opens offline."""
 
-from __future__ import annotations
-
 import json
 import re
 import zlib

@@ -1,7 +1,5 @@
 """The state of each ranging link at every time of the report, which the map and the chart of links share."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Turns an occupancy map into the picture that the pages draw."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import dataclass
 from io import BytesIO

@@ -1,7 +1,5 @@
 """Build the JSON snapshots that the live page displays. The browser selects one robot's viewpoint from each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """The report's time axis: its gaps, its times of day, and the stalls and faults that are marked on it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

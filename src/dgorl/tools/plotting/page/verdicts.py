@@ -1,7 +1,5 @@
 """The verdicts on the robots' world poses over time, as the report draws them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Candidate graphs are enumerated best first, in the same order as by brute force."""
 
-from __future__ import annotations
-
 from itertools import combinations, islice
 from itertools import pairwise as successive
 

@@ -4,8 +4,6 @@ These tests cover how measurements between the bodies are averaged in time bins,
 and how the bodies are mirrored.
 """
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import numpy as np

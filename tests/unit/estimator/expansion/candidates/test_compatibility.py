@@ -3,8 +3,6 @@
 The reference computes that density with finite differences.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -3,8 +3,6 @@
 A "body" is a trajectory, or a group of trajectories, that the search moves as one rigid shape.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 from types import SimpleNamespace

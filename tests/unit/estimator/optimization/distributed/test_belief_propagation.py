@@ -1,7 +1,5 @@
 """Belief propagation converges to the centralized optimum despite lost, late and duplicate messages."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Consensus, its assumptions, and the paper's primal–dual method on a window graph."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """The paper's primal–dual method on a window graph, with local costs and one-way or two-way message loss."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Distributed optimization of every component in a replay, compared with the centralized optimum."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

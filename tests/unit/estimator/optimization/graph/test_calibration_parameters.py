@@ -1,7 +1,5 @@
 """The gradient and Hessian of a window's optimal cost with respect to the calibration parameters are correct."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import cache
 from itertools import combinations, count

@@ -1,7 +1,5 @@
 """A measurement between keyframes observes the odometry error up to its timestamp, which is not added again."""
 
-from __future__ import annotations
-
 import pytest
 
 from dgorl import Configuration, Displacement, Localizer, Range, RelativePose

@@ -1,7 +1,5 @@
 """The published covariance of a relative pose, with and without the second-order term, compared with samples."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np
