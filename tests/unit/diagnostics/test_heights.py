@@ -3,13 +3,17 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+import pytest
+
 from dgorl.configuration import Configuration
+from dgorl.findings import Level
 from dgorl.logs.elevation import Altitude
 from dgorl.logs.log import Log
 from dgorl.measurements import Height, Measurement, Range
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
-from dgorl.tools.diagnostics.heights import check_heights
+from dgorl.tools.diagnostics.heights import check_heights, find_distant_level
+from dgorl.tools.diagnostics.log import check_log
 
 PLANAR = Scenario(robots=5, area=20.0, sensors=("range",), steps=120)
 FLYING = replace(PLANAR, drones=3)
@@ -49,16 +53,34 @@ def test_unused_heights_are_reported() -> None:
     assert texts(ground) == ["altitude.csv holds terrain heights, which only the baseline `trn` uses"]
 
 
-def test_heights_above_sea_level_and_heights_that_end_are_named() -> None:
-    def findings(change: Callable[[Height], Height | None], **settings) -> list[str]:
-        log = changed(flying, lambda m: change(m) if isinstance(m, Height) and m.robot == drone else m)
-        return [finding.what for finding in check_heights(log, Configuration(**settings))]
-
-    flying = simulate(FLYING)
+def with_heights_of_one_drone(
+    change: Callable[[Height], Height | None], scenario: Scenario = FLYING
+) -> tuple[str, Log]:
+    flying = simulate(scenario)
     drone = next(m.robot for m in flying.measurements if isinstance(m, Height))
-    (what,) = findings(lambda m: replace(m, z=m.z + 520.0))
+    return drone, changed(flying, lambda m: change(m) if isinstance(m, Height) and m.robot == drone else m)
+
+
+def test_heights_above_sea_level_are_named() -> None:
+    drone, log = with_heights_of_one_drone(lambda m: replace(m, z=m.z + 520.0))
+    what = find_distant_level(log, Configuration()).what
     assert drone in what
     assert "more than their ranges allow" in what
-    assert findings(lambda m: replace(m, z=m.z + 520.0), devices={drone: {"height_offset": -520.0}}) == []
-    (what,) = findings(lambda m: m if m.stamp <= 20.0 else None)
-    assert what.startswith(f"the heights of {drone} end at t = 20 s")
+    assert list(check_heights(log, Configuration())) == []
+    levelled = Configuration(devices={drone: {"height_offset": -520.0}})
+    assert find_distant_level(log, levelled) is None
+    assert list(check_heights(log, levelled)) == []
+
+
+@pytest.mark.long
+def test_heights_above_sea_level_are_not_blamed_on_the_radios_or_the_odometry() -> None:
+    _, log = with_heights_of_one_drone(lambda m: replace(m, z=m.z + 520.0), replace(FLYING, robots=3))
+    findings = check_log(log)
+    assert find_distant_level(log, log.settings()) in findings
+    assert [finding for finding in findings if finding.area == "fit" or finding.level is Level.PROBLEM] == []
+
+
+def test_heights_that_end_are_named() -> None:
+    drone, log = with_heights_of_one_drone(lambda m: m if m.stamp <= 20.0 else None)
+    (finding,) = check_heights(log, Configuration())
+    assert finding.what.startswith(f"the heights of {drone} end at t = 20 s")

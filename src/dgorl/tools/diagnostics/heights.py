@@ -64,7 +64,7 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
         what = f"the heights of {', '.join(inverted)} fall while their ground truth rises"
         yield warning(AREA, what, "change the sign of z, which must point up and not down as in NED")
     if heights:
-        yield from _check_against_links(heights, split_into_links(log.measurements, configuration), configuration)
+        yield from _check_ends(heights, split_into_links(log.measurements, configuration))
     if log.altitudes and not heights:
         what = "altitude.csv holds terrain heights, which only the baseline `trn` uses"
         yield note(AREA, what, "put the heights of flying robots in heights.csv (t,robot,z,sigma)")
@@ -80,22 +80,28 @@ def check_heights(log: Log, configuration: Configuration) -> Iterator[Finding]:
         yield warning(AREA, what, f"{advice}; on a level floor, suspect NLOS")
 
 
-def _check_against_links(
-    heights: Mapping[str, Heights], links: Sequence[Link], configuration: Configuration
-) -> Iterator[Finding]:
-    """Report heights that differ by far more than the ranges allow, and heights that end before the ranges do."""
+def find_distant_level(log: Log, configuration: Configuration) -> Finding | None:
+    """Return a note if some heights differ by far more than the ranges allow, as when one counts from sea level."""
+    if not (heights := heights_of(log.measurements)):
+        return None
 
     def height_of(robot: str, stamps: Array) -> Array:
         reported = heights[robot].at(stamps, np.inf)[0] if robot in heights else np.zeros(len(stamps))
         return reported + configured_offset(configuration, robot)
 
+    links = split_into_links(log.measurements, configuration)
     rises = [(height_of(link.ends[0], link.stamp) - height_of(link.ends[1], link.stamp), link) for link in links]
     excesses = [(float(np.median(np.abs(rise) - link.meters)), link.ends) for rise, link in rises]
     excess, ends = max(excesses, default=(0.0, ()))
-    if excess > _LARGEST_OFFSET_M:
-        what = f"the heights of {' and '.join(ends)} differ by {excess:.0f} m more than their ranges allow"
-        remedy = "for a quicker start, count all heights from the ground, or set `height_offset` under `devices`"
-        yield note(AREA, what, remedy)
+    if excess <= _LARGEST_OFFSET_M:
+        return None
+    what = f"the heights of {' and '.join(ends)} differ by {excess:.0f} m more than their ranges allow"
+    remedy = "count all heights from the ground, or set `height_offset` under `devices`"
+    return note(AREA, f"{what}, so the start is slower and the installation is not tested", remedy)
+
+
+def _check_ends(heights: Mapping[str, Heights], links: Sequence[Link]) -> Iterator[Finding]:
+    """Report heights that end before the ranges do."""
     for robot, own in sorted(heights.items()):
         last_s = float(own.since(np.inf)[-1, 0])
         ranged_until_s = max((float(link.stamp.max()) for link in links if robot in link.ends), default=last_s)

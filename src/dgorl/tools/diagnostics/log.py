@@ -26,7 +26,7 @@ from dgorl.tools.diagnostics.beacons import check_beacons, coincident_beacons
 from dgorl.tools.diagnostics.connectivity import check_connectivity
 from dgorl.tools.diagnostics.conventions import Axis, check_bearings, check_truth
 from dgorl.tools.diagnostics.gaps import Gap, describe_gaps, is_at_rest
-from dgorl.tools.diagnostics.heights import check_heights
+from dgorl.tools.diagnostics.heights import check_heights, find_distant_level
 from dgorl.tools.diagnostics.incidents import check_incidents
 from dgorl.tools.diagnostics.initial_poses import check_initial_poses
 from dgorl.tools.diagnostics.lifts import check_lifts
@@ -71,6 +71,8 @@ def check_log_quickly(log: Log, configuration: Configuration, links: ClearLinks 
     if unusable := tuple(finding for finding in checked if finding.level is Level.PROBLEM):
         return FitReport(unusable)
     bearings, truth, inverted = _check_against_odometry(corrected, odometry, remaining)
+    if is_shared and (distant_level := find_distant_level(corrected, remaining)):
+        return FitReport((distant_level,))
     mistakes = find_quick_mistakes(log, configuration, inverted, links)
     # Wrong odometry also disagrees with sound bearings and ground truth.
     return FitReport(tuple(mistakes)) if mistakes else FitReport(tuple(bearings), tuple(truth))
@@ -114,7 +116,10 @@ def _check_data(
     clocks = list(check_clocks(_by_author(log), odometry)) if is_shared else []
     bearings, truth, inverted = _check_against_odometry(log, odometry, configuration)
     is_unusable = _has_problem([*clocks, *uncertainties]) or any(map(has_wrapped_turns, odometry.values()))
-    report = FitReport() if is_unusable or not log.robots else fit(inverted, find_links())
+    distant_level = find_distant_level(log, configuration) if is_shared else None
+    if distant_level:
+        yield distant_level
+    report = FitReport() if is_unusable or distant_level or not log.robots else fit(inverted, find_links())
     yield from (*report.mistakes, *report.remarks, *report.untested)
     repaired = merge(configuration, report.settings, "the repairs")
     yield from check_plausibility(log, odometry, repaired)
