@@ -200,7 +200,7 @@ def _headings(table: Table) -> list[float | None]:
     if "theta" not in table and "qz" in table and "qw" in table:
         return [None if np.isnan(yaw) else yaw for yaw in quaternion_yaw(table, check=True).tolist()]
     if "theta" in table and "theta" not in table.units:
-        for index in np.flatnonzero(np.abs(table.numbers["theta"]) > LARGEST_HEADING)[:1]:
+        for index in np.flatnonzero(np.abs(table.numbers["theta"]) > LARGEST_HEADING)[:1].tolist():
             what = f"the heading {table.numbers['theta'][index]:g} is more than a turn, so its unit is unclear"
             raise table.row(index).error(f"{what}; name the column `theta_deg` or `theta_rad`")
     return table.values("theta")

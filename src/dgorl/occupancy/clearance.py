@@ -55,7 +55,9 @@ class Clearance:
     def at(self, positions: ArrayLike) -> Array:
         """Return the clearance of world positions (..., 2). It is never overstated, and is zero inside an obstacle."""
         distances, _ = self._tree.query(positions)
-        return np.where(self.is_free[self.locate(positions)], np.maximum(distances - self.half_diagonal, 0.0), 0.0)
+        return np.asarray(
+            np.where(self.is_free[self.locate(positions)], np.maximum(distances - self.half_diagonal, 0.0), 0.0)
+        )
 
     def find_nearest_obstacles(self, positions: Array) -> Array:
         """Return the center (N, 2) of the nearest cell that is not free, for each free position (N, 2)."""

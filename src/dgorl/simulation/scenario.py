@@ -281,7 +281,7 @@ class Scenario:
         _require(0 <= self.drones <= self.robots, "drones", f"from 0 to {self.robots}, the team size", self.drones)
         _require(self.seed >= 0, "seed", "0 or more", self.seed)
         _require(len(self.sensors) > 0, "sensors", "at least one of rssi, range, bearing, pose", "none")
-        for name in (field.name for field in fields(self) if field.type == "float"):
+        for name in (field.name for field in fields(self) if field.type is float):
             value = getattr(self, name)
             if name in _FRACTIONS:
                 _require(0 <= value <= 1, name, "from 0 to 1", value)

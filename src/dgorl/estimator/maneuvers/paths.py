@@ -55,7 +55,7 @@ class Trail(NamedTuple):
 
     @property
     def _stamps(self) -> Array:
-        return self.end - np.arange(len(self.steps), -1.0, -1.0) / KEYFRAMES_PER_SECOND
+        return np.asarray(self.end - np.arange(len(self.steps), -1.0, -1.0) / KEYFRAMES_PER_SECOND)
 
 
 def read_trails(segments: Sequence[Segment], now: float, span: float) -> dict[SegmentKey, Trail]:

@@ -87,7 +87,8 @@ class Announcer:
             share = min((row.end - end) / (row.end - row.start), 1.0)
             pose = se2.compose(pose, se2.arc(twist, share))
             end = row.end
-        return FramePose(bundle.robot, end, *pose.tolist())
+        x, y, theta = pose.tolist()
+        return FramePose(bundle.robot, end, x, y, theta)
 
 
 def _logarithm(row: Movement) -> tuple[float, float, float]:

@@ -172,11 +172,11 @@ def _whole(numbers: list[int]) -> Any:
 
 
 def _list_floats(kind: type) -> list[str]:
-    return [field.name for field in fields(kind) if field.type == "float"]
+    return [field.name for field in fields(kind) if field.type is float]
 
 
 _FREQUENT: Mapping[type, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
-    kind: (attrgetter(*_list_floats(kind)), attrgetter(*(each.name for each in fields(kind) if each.type != "float")))
+    kind: (attrgetter(*_list_floats(kind)), attrgetter(*(each.name for each in fields(kind) if each.type is not float)))
     for kind in (Odometry, YawRate, Range)
 }
 """The classes that make up most of a log, each with the getters of its floats and of its other fields."""

@@ -93,7 +93,7 @@ def _interpolate(fixes: Sequence[Fix], stamps: Array) -> Points:
     """Return the positions at some times, with NaN where there were no fixes."""
     t, x, y = np.array(sorted((fix.stamp, fix.x, fix.y) for fix in fixes)).T
     gaps = np.diff(t, prepend=-np.inf, append=np.inf)[np.searchsorted(t, stamps)]
-    return np.where(gaps <= _TUNING.longest_gap_s, np.interp(stamps, t, x + 1j * y), np.nan)
+    return np.asarray(np.where(gaps <= _TUNING.longest_gap_s, np.interp(stamps, t, x + 1j * y), np.nan))
 
 
 def _align(first: Points, second: Points, distances: Array) -> Iterator[Array]:

@@ -114,7 +114,7 @@ def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration, 
         else:
             impossible |= beyond
     where = np.flatnonzero(impossible)
-    for j in where[:_MOST_LISTED]:
+    for j in where[:_MOST_LISTED].tolist():
         what = f"{moved[j, 0]:.3g} m and {moved[j, 1]:.2g} rad in {duration[j]:.3g} s at t = {rows[j].start:.12g} s"
         what += date_suffix(rows[j].start)
         more = f", and {len(where) - 1} more such rows" if len(where) > _MOST_LISTED and j == where[0] else ""

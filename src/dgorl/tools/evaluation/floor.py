@@ -62,7 +62,7 @@ class FloorAssessment:
     def summarize(self) -> dict[str, Any]:
         """Return the summary's entry ``floor``."""
         median, high = np.quantile(self.errors, [0.5, QUANTILE]).tolist() if len(self.errors) else (None, None)
-        summary = {
+        summary: dict[str, Any] = {
             "robots": list(self.robots),
             "measure": "error" if self.has_truth else "sigma",
             "located_fraction": self.located_share,

@@ -54,7 +54,7 @@ def _draw(axes: Axes, panel: Panel) -> None:
     x, expected, margin = panel.x[order], panel.expected[order], 1.96 * panel.sigma[order]
     axes.plot(x, expected, color=FIT_COLOR, lw=1.2)
     axes.plot(x, np.column_stack([expected - margin, expected + margin]), color=FIT_COLOR, lw=0.8, ls="--")
-    low, high = np.quantile(panel.y, (0.005, 0.995))
+    low, high = np.quantile(panel.y, (0.005, 0.995)).tolist()
     low, high = min(low, float((expected - margin).min())), max(high, float((expected + margin).max()))
     axes.set_ylim(low - 0.1 * (high - low), high + 0.1 * (high - low))
     outside = int(((panel.y < axes.get_ylim()[0]) | (panel.y > axes.get_ylim()[1])).sum())

@@ -39,7 +39,7 @@ class BlockDiagonal(NamedTuple):
 def invert_definite(matrix: Array) -> Array:
     """Invert a positive definite matrix through its Cholesky factor. Raises LinAlgError for any other."""
     root = _invert_triangular(np.asarray(np.linalg.cholesky(matrix), float))
-    return root.T @ root
+    return np.asarray(root.T @ root)
 
 
 def _invert_triangular(lower: Array) -> Array:

@@ -199,7 +199,7 @@ def _residuals(configuration: Configuration, fit: Fit, is_trusted: Mask) -> Iter
             jacobian,
             weight,
             s.loss,
-            weight.sum() / max(is_used.sum(), 1),
+            weight.sum() / max(int(is_used.sum()), 1),
         )
 
 

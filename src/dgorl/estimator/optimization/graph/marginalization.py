@@ -133,7 +133,7 @@ def prior_from_covariance(keyframe: int, members: Sequence[SegmentKey], poses: A
 
 def _invert(covariance: Array) -> Array:
     information = np.linalg.inv(covariance + np.diag(1e-9 * covariance.diagonal() + 1e-12))
-    return (information + information.T) / 2
+    return np.asarray((information + information.T) / 2)
 
 
 def relative_covariance(poses: Array, covariance: Array, reference: int, members: Sequence[int]) -> tuple[Array, Array]:

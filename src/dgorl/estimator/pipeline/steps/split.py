@@ -88,7 +88,7 @@ def find_groups(
 def _measure_position_sigmas(poses: Array, covariance: Array) -> Array:
     """Return the position σ (n, n) in meters with which each of some poses (n, 3) sees each other one."""
     seen = np.array([[each.tangent for each in relative_to(poses, covariance, k)] for k in range(len(poses))])
-    return major_sigma(seen[..., 0, 0], seen[..., 0, 1], seen[..., 1, 1])
+    return np.asarray(major_sigma(seen[..., 0, 0], seen[..., 0, 1], seen[..., 1, 1]))
 
 
 def continue_coasting(checkpoint: Checkpoint, runs: Sequence[Run], view: MeasurementView) -> Checkpoint:

@@ -217,7 +217,7 @@ def interpolate_ranges(grid: Array, links: Sequence[Link]) -> Array:
     stamps, meters = rows[:, rows[0].argsort()]
     after = np.searchsorted(stamps, grid).clip(1, len(stamps) - 1) if len(stamps) > 1 else np.zeros(len(grid), int)
     near = (np.abs(stamps[after] - grid) <= _NEAREST_RANGE_S) & (np.abs(grid - stamps[after - 1]) <= _NEAREST_RANGE_S)
-    return np.where(near, np.interp(grid, stamps, meters), np.nan)
+    return np.asarray(np.where(near, np.interp(grid, stamps, meters), np.nan))
 
 
 def height_gap(
