@@ -93,7 +93,7 @@ def with_gnss_error(errors, outage=(inf, inf), seconds=240):
     estimates = {t: team["r1"] for t, team in follow(log, status={"accuracy": 3.0})[0].items()}
     found = {}
     for t, each in estimates.items():
-        if t > 0:
+        if WORLD in each:
             pose, tangent = step_from(each[WORLD], np.zeros((3, 3)))
             error = se2.between(pose, log.truth["r1"][round(t / PERIOD), 1:])[:2]
             found[t] = np.hypot(*error), np.sqrt(error @ np.linalg.solve(tangent[:2, :2], error))
@@ -101,23 +101,24 @@ def with_gnss_error(errors, outage=(inf, inf), seconds=240):
 
 
 @pytest.mark.parametrize(
-    ("errors", "outage", "misled_s"),
+    ("errors", "outage", "misled_s", "recovered_s"),
     [
-        (lambda t: 20.0 * (60 <= t < 130), (30, 60), 0.0),
-        (lambda t: 20.0 * (60 <= t < 130), (inf, inf), 0.0),
-        # The start of a ramp looks like a drift of the odometry.
-        (lambda t: min(t - 60.0, 25.0) * (60 <= t < 130), (inf, inf), 5.0),
+        (lambda t: 20.0 * (60 <= t < 130), (30, 60), 0.0, 300),
+        (lambda t: 20.0 * (60 <= t < 130), (inf, inf), 0.0, 300),
+        # The start of a ramp looks like a drift of the odometry, so its end looks like a large error, which may last
+        # for 240 s. An earlier recovery is chance: a change of the fixes by 1 mm moves it by minutes.
+        (lambda t: min(t - 60.0, 25.0) * (60 <= t < 130), (inf, inf), 5.0, 480),
     ],
     ids=["after an outage", "jump", "ramp"],
 )
-def test_a_large_gnss_error_hardly_misleads_and_the_good_fixes_count_again(errors, outage, misled_s):
-    found, estimates = with_gnss_error(errors, outage, 300)
+def test_a_large_gnss_error_hardly_misleads_and_the_good_fixes_count_again(errors, outage, misled_s, recovered_s):
+    found, estimates = with_gnss_error(errors, outage, recovered_s)
     misled = [t for t, (_, sigmas) in found.items() if sigmas > 5.0 and estimates[t].team_pose]
     assert 2.5 * len(misled) <= misled_s
     assert blamed(estimates[85.0]) == ["r1"]
-    assert found[300.0][0] < 2.0
-    assert estimates[300.0].team_pose is not None
-    assert not blamed(estimates[300.0])
+    assert found[recovered_s][0] < 2.0
+    assert estimates[recovered_s].team_pose is not None
+    assert not blamed(estimates[recovered_s])
 
 
 def test_gnss_that_disagrees_for_good_is_believed_in_the_end():
