@@ -106,7 +106,7 @@ def _twists(path: Path, stamps: LogStamps, skipped: Counter[str]) -> Table:
     latest = np.maximum.accumulate(t)
     is_late = t < latest
     for index in np.flatnonzero(is_late[:-1] & (latest - t > _CLOCK_STEP_S)[1:])[:1] + 1:
-        raise table.row(index).error(backwards_text(t[index], latest[index]))
+        raise table.row(int(index)).error(backwards_text(t[index], latest[index]))
     if count := int(is_late.sum()):
         skipped[with_location("odometry row out of order", path, int(lines[is_late][0]), count)] += count
     table = table.take(~is_late)

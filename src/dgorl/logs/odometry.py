@@ -242,6 +242,6 @@ def _with_gyro_flags(steps: Sequence[Movement], table: Table) -> list[Movement]:
     flags = table.texts["gyro_aided"].take(rows).changed(str.lower)
     for flag, index in flags.first_rows().items():
         if flag not in layouts.FLAGS:
-            raise table.row(rows[index]).error("`gyro_aided` must be 1, 0, true, false or empty")
+            raise table.row(int(rows[index])).error("`gyro_aided` must be 1, 0, true, false or empty")
     pairs = zip(steps, flags.array(), strict=True)
     return [replace(step, gyro_aided=True) if layouts.FLAGS[flag] else step for step, flag in pairs]

@@ -21,7 +21,7 @@ def planar_poses(table: Table) -> Array:
     Raises LogError for a position out of range, and for quaternions whose z axis does not point up.
     """
     x, y = table.numbers["x"], table.numbers["y"]
-    for index in np.flatnonzero(np.isfinite(x + y) & (np.abs(x) + np.abs(y) > LARGEST))[:1]:
+    for index in np.flatnonzero(np.isfinite(x + y) & (np.abs(x) + np.abs(y) > LARGEST))[:1].tolist():
         raise table.row(index).error(f"`x` and `y` must be in meters, but they are {x[index]:g} and {y[index]:g}")
     if "theta" not in table and "qw" not in table:
         return np.column_stack([x, y, np.zeros(len(table))])

@@ -99,7 +99,7 @@ class Texts:
 
     def array(self) -> NDArray[np.object_]:
         """Return the rows as an array of strings."""
-        return np.array(self.distinct, dtype=object)[self.codes]
+        return np.asarray(np.array(self.distinct, dtype=object)[self.codes])
 
 
 @dataclass(frozen=True)

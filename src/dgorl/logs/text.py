@@ -185,7 +185,7 @@ def dat_numbers(path: Path, columns: Columns) -> tuple[NDArray[np.int64], Array]
         while chunk := list(islice(lines, CHUNK_LINES)):
             comments = next((k for k, line in enumerate(chunk) if not line.startswith("#")), 0)
             parsed = parse_columns(chunk[comments:], " ", ["f8"] * len(columns))
-            if parsed is not None and np.isfinite(parsed).all():
+            if parsed is not None and np.isfinite(np.array(parsed)).all():
                 numbers.append(np.arange(first + comments, first + len(chunk)))
                 values.append(np.column_stack(parsed))
             elif rows := [(row.line, row.numbers(0, len(columns))) for row in _dat_rows(path, columns, chunk, first)]:

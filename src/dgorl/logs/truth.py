@@ -124,7 +124,9 @@ def truth_of(tables: Sequence[Table], span: Span | None, report: ReadReport) -> 
 def unique_by_time(rows: Sequence[Sequence[float]] | Array) -> Array:
     """Return time-sorted rows as an array with strictly increasing timestamps. Of equal ones, the last row is kept."""
     values = np.array(rows, dtype=float)
-    return np.asarray(values[np.append(values[1:, 0] > values[:-1, 0], True)])
+    stamps: Array = values[:, 0]
+    is_last = np.append(stamps[1:] > stamps[:-1], True)
+    return values[is_last]
 
 
 def stationary_truth(place: tuple[float, float], first: float, last: float) -> Array:

@@ -50,7 +50,9 @@ class Body(NamedTuple):
 
 def is_axes_code(code: str) -> bool:
     """Return whether a code such as ``flu`` (forward, left, up) names a right-handed set of x, y and z axes."""
-    return len(code) == 3 and set(code) <= _LETTERS.keys() and np.linalg.det([_LETTERS[c] for c in code]) > 0.5
+    if len(code) != 3 or not set(code) <= _LETTERS.keys():
+        return False
+    return bool(np.linalg.det([_LETTERS[c] for c in code]) > 0.5)
 
 
 def body_of(code: str) -> Body:

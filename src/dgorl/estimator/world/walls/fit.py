@@ -54,7 +54,9 @@ def find_touching(site_map: OccupancyMap, points: Points, sigma_m: float, sigma_
     shifts = _fill_square(shift_m, min(ceil(shift_m / WALLS.spacing_m), _MOST_SHIFTS))
     shifts = shifts[np.abs(shifts) <= shift_m + 1e-6]
     scales = 1.0 + WALLS.scale_error * np.array([0.0, -1.0, 1.0])
-    factors = np.outer(np.exp(1j * np.linspace(-turn_rad, turn_rad, _TURNS)), scales).ravel()
+    turns: Array = np.linspace(-turn_rad, turn_rad, _TURNS)
+    rotations = np.exp(1j * turns)
+    factors = np.outer(rotations, scales).ravel()
     copies = points[0] + shifts[:, None, None] + factors[:, None] * (points - points[0])
     touching = _touches(site_map, copies.reshape(-1, len(points)))
     return np.asarray(points[touching[touching.sum(axis=1).argmin()]])
