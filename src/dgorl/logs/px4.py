@@ -140,7 +140,10 @@ def _without_height_resets(table: Table, report: ReadReport) -> Array:
         rows = valid[vehicles[valid] == vehicle]
         resets = np.diff(counter[rows]) % 256
         # PX4 states the size of only its latest reset.
-        sizes = np.where((resets == 1) & np.isfinite(stated[rows[1:]]), stated[rows[1:]], np.diff(z[rows]))
+        latest = stated[rows[1:]]
+        is_stated = (resets == 1) & np.isfinite(latest)
+        rises = np.diff(z[rows])
+        sizes = np.where(is_stated, latest, rises)
         steps = np.where(resets > 0, sizes, 0.0)
         z[rows[1:]] -= np.cumsum(steps)
         if steps.any():

@@ -82,7 +82,9 @@ def _differ(first: Series, second: Series, shifts: Array) -> Array:
     found = np.full(len(shifts), np.inf)
     if overlaps.any():
         rows = differences[overlaps]
-        found[overlaps] = np.nanquantile(np.abs(rows - np.nanmedian(rows, axis=1)[:, None]), 0.75, axis=1)
+        medians = np.nanmedian(rows, axis=1)
+        deviations = np.abs(rows - medians[:, None])
+        found[overlaps] = np.nanquantile(deviations, 0.75, axis=1)
     return found
 
 

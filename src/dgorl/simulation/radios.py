@@ -73,7 +73,9 @@ class SimulatedRadios:
         self._rounds += 1
         noise = self._random.normal(0.0, self._model.sigma, len(self._links))
         errors = self._biases + MULTIPATH_SIGMA_M * self._smooth + MULTIPATH_DRIFT_M * self._drift + noise
-        distances = np.linalg.norm(radios[self._links[:, 0]] - radios[self._links[:, 1]], axis=1)
+        sources, targets = self._links.T
+        separations = radios[sources] - radios[targets]
+        distances = np.linalg.norm(separations, axis=1)
         heard = np.flatnonzero(distances <= self._model.reach)
         if self._walls is not None and len(heard):
             ends = radios[self._links[heard], :2]

@@ -144,7 +144,8 @@ def gradients(kind: str, separation: Array, height: Array, path_loss: PathLoss, 
         rotated = np.stack([-separation[..., 1], separation[..., 0]], axis=-1)
         return np.asarray(rotated / np.maximum(squared, max(nearest, NEAREST) ** 2)[..., None])
     distance = np.maximum(np.sqrt(squared + height**2), max(nearest, model.nearest))
-    return np.asarray(model.slope(distance, path_loss)[..., None] * separation / distance[..., None])
+    scaled = model.slope(distance, path_loss)[..., None] * separation
+    return np.asarray(scaled / distance[..., None])
 
 
 def residuals(problem: Problem, s: Scalars, poses: Array) -> Array:

@@ -208,7 +208,9 @@ def _misfits(rounds: Rounds, fit: Fit) -> Mask:
         rounds.is_measured.sum(axis=1),
         (rounds.is_measured & (np.abs(fit.residuals) <= _FIT_SIGMAS)).sum(axis=1),
     )
-    return np.asarray((fit.residuals < -_FIT_SIGMAS).any(axis=1) | (fitting < np.minimum(count - 1, 3)))
+    is_short = fit.residuals < -_FIT_SIGMAS
+    has_too_few = fitting < np.minimum(count - 1, 3)
+    return np.asarray(is_short.any(axis=1) | has_too_few)
 
 
 def _propose(rounds: Rounds, configuration: Configuration, suspects: Sequence[str]) -> Iterator[_Repair]:

@@ -185,7 +185,9 @@ def mixture_moments(widest: Array, pull: Array, groups: Sequence[Group], cases: 
             current = covariance[rows] + (gains[done, rows].T * changes[done]) @ gains[done]
             own, axes = np.linalg.eigh(current[:, rows])
             gain = gains[rows] = (axes / own).T @ current
-            known, drawn = np.maximum(1.0 / own - prior[rows], 0.0), gain @ pull
+            gained = 1.0 / own - prior[rows]
+            known = np.maximum(gained, 0.0)
+            drawn = gain @ pull
             # 2. The other groups give the probability of each case, and so the odds of the three shares.
             variances = 1.0 / (known + spreads[:, None] ** -2)
             likely = _shares((variances * drawn**2 + np.log(variances / spreads[:, None] ** 2)).sum(axis=1) / 2)

@@ -59,7 +59,9 @@ def find_touching(site_map: OccupancyMap, points: Points, sigma_m: float, sigma_
     factors = np.outer(rotations, scales).ravel()
     copies = points[0] + shifts[:, None, None] + factors[:, None] * (points - points[0])
     touching = _touches(site_map, copies.reshape(-1, len(points)))
-    return np.asarray(points[touching[touching.sum(axis=1).argmin()]])
+    best = int(touching.sum(axis=1).argmin())
+    touches = touching[best]
+    return np.asarray(points[touches])
 
 
 def is_distinctive(site_map: OccupancyMap, points: Points) -> bool:
