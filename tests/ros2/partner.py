@@ -1,5 +1,7 @@
 """The other end of the tests against real rclpy."""
 
+import os
+import sys
 import threading
 from functools import reduce
 from typing import Any
@@ -10,6 +12,9 @@ from rclpy.executors import SingleThreadedExecutor
 from dgorl.live.ros2.rclpy_node import _message_class
 from tests.support.ros2.inbox import Inbox
 from tests.support.ros2.team import Publish
+
+RELAY_PYTHON = os.environ.get("DGORL_TEST_ROS_PYTHON", sys.executable)
+"""Set this variable to try the relay with another interpreter that has rclpy, such as Python 3.10."""
 
 
 class Partner:

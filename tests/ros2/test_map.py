@@ -61,7 +61,7 @@ def test_the_tutorial_puts_all_robots_on_the_map(tmp_path: Path) -> None:
     with ExitStack() as stack:
         partners = [stack.enter_context(closing(Partner(domain))) for domain in domains]
         leader, *followers = map(Robot, ROBOTS, partners, strict=True)
-        script = tutorial_script(domains, has_map=True)
+        script = tutorial_script(domains, middleware="relay", has_map=True)
         process = subprocess.Popen(["bash", "-c", script], cwd=tmp_path, env=environment, start_new_session=True)
         stack.callback(process.wait)
         stack.callback(os.killpg, process.pid, signal.SIGKILL)

@@ -1,7 +1,6 @@
 """`dgorl ros2` works with real rclpy: in its own process, through the relay, and behind a discovery server."""
 
 import json
-import os
 import runpy
 import signal
 import subprocess
@@ -28,7 +27,7 @@ from dgorl.live.ros2.live_map import IMU, read_live_map
 from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.rclpy_node import _fill, _message_class
 from dgorl.live.ros2.settings import BridgeSettings
-from tests.ros2.partner import Partner
+from tests.ros2.partner import RELAY_PYTHON, Partner
 from tests.support.live.ports import free_port
 from tests.support.ros2.inbox import Inbox
 from tests.support.ros2.team import RANGE, Team
@@ -37,8 +36,6 @@ pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")  # ROS imp
 
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "ros2" / "dgorl_ros"
-RELAY_PYTHON = os.environ.get("DGORL_TEST_ROS_PYTHON", sys.executable)
-"""Set this variable to try the relay with another interpreter that has rclpy, such as Python 3.10."""
 
 
 @pytest.fixture
@@ -180,6 +177,18 @@ def test_the_service_reports_a_moved_robot(middleware: Any, domain: int, partner
     ):
         assert answers.until(bool, ask)[0].success
         assert json.loads(lines.until(bool)[0]) == {"type": "moved", "stamp": 12.5}
+
+
+@pytest.mark.parametrize("middleware", ["rclpy", "relay"])
+def test_a_callback_may_publish_as_the_guard_does(middleware: Any, domain: int, partner: Partner) -> None:
+    kind = "geometry_msgs/msg/Twist"
+    command, answers = partner.advertise("/wanted", kind), partner.subscribe("/cmd_vel", kind)
+    with closing(open_node(NodeSettings("dgorl_r1", "/", domain, middleware, RELAY_PYTHON))[1]) as node:
+        node.advertise("/cmd_vel", kind)
+        node.subscribe("/wanted", kind, lambda _: node.publish("/cmd_vel", {"linear": {"x": 0.25}}), False)
+        received = answers.until(lambda received: len(received) >= 5, lambda: command({"linear.x": 1.0}))
+        assert {each.linear.x for each in received} == {0.25}
+        assert node.namespace() == "/"
 
 
 def test_installed_definitions_decode_nested_types(domain: int) -> None:

@@ -24,7 +24,7 @@ from dgorl.live.ros2.live_map import TRANSFORMS
 from dgorl.live.ros2.simulated_team import TRUTH
 from dgorl.se2 import Array
 from tests.docs.pages import BLOCK, ROOT
-from tests.ros2.partner import Partner
+from tests.ros2.partner import RELAY_PYTHON, Partner
 from tests.support.commandline import INTERRUPTED, killed_afterward
 from tests.support.live.ports import free_port
 from tests.support.ros2.domains import free_domain
@@ -129,7 +129,7 @@ def score(robots: dict[str, Robot], since: float) -> float:
     return rmse
 
 
-def tutorial_script(domains: list[int], *, has_map: bool = False) -> str:
+def tutorial_script(domains: list[int], *, middleware: str, has_map: bool = False) -> str:
     """Return the tutorial's commands with free domains and ports. They record the process of each node."""
     page = (ROOT / "docs/how-to/simulate-ros2.md").read_text("utf-8")
     scripts = (block["body"] for block in BLOCK.finditer(page) if "ros2sim" in block["body"])
@@ -137,14 +137,16 @@ def tutorial_script(domains: list[int], *, has_map: bool = False) -> str:
     script = script.replace("\\\n", "").replace(
         "--domains 11 12 13", f"--domains {' '.join(map(str, domains))} --port {free_port()}"
     )
+    script = script.replace("/usr/bin/python3", RELAY_PYTHON)
+    script = script.replace("dgorl ros2 ", f"dgorl ros2 --middleware {middleware} --ros-python {RELAY_PYTHON} ")
     script = re.sub(r"(dgorl ros2 .*&)", r"\1 echo $! > r$n.pid", script.replace("1$n", "${domains[n]}"))
     return f"domains=(0 {' '.join(map(str, domains))})\n{script}wait\n"
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(find_spec("tf2_msgs") is None, reason="tf2_msgs is not installed; `make test-ros2` builds it")
-@pytest.mark.parametrize("killed", ["r2", "r1"])
-def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: str) -> None:
+@pytest.mark.parametrize(("killed", "middleware"), [("r2", "relay"), ("r1", "rclpy")])
+def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: str, middleware: str) -> None:
     domains = [free_domain() for _ in ROBOTS]
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     environment = INTERRUPTED | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
@@ -161,7 +163,7 @@ def test_followers_share_a_frame_also_after_a_restart(tmp_path: Path, killed: st
 
         partners = [stack.enter_context(closing(Partner(domain))) for domain in domains]
         robots = dict(zip(ROBOTS, map(Robot, ROBOTS, partners, strict=True), strict=True))
-        run(script := tutorial_script(domains))
+        run(script := tutorial_script(domains, middleware=middleware))
         wait_for(lambda: all(robot.odometry.messages for robot in robots.values()) and errors(robots, 0.0))
         located = min(errors(robots, 0.0))
         print(f"all robots are in the team frame after {located - min(robots['r1'].truth()):.1f} s")

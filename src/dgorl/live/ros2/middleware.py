@@ -4,6 +4,7 @@ import logging
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from importlib.util import find_spec
 from typing import Any, Literal, Protocol
 
 from dgorl.errors import ConfigurationError, DgorlError
@@ -111,6 +112,8 @@ def _open(settings: NodeSettings) -> tuple[str, Node]:
         except RuntimeError as error:
             if needs_relay:
                 raise
+            if find_spec("rosless") is None:
+                raise RuntimeError(f"{error} If ROS uses another Python, name it with --ros-python.") from error
             log.warning("ROS 2 is sourced but unusable, so the DDS fallback is used", extra={"fields": {"why": error}})
     if settings.ros_arguments:
         raise ConfigurationError("--ros-args needs rclpy. Source ROS 2's setup.bash, or use the ordinary options.")

@@ -1,5 +1,6 @@
 """Use rclpy through a child process, for a ROS 2 whose Python differs from ours."""
 
+import logging
 import os
 import queue
 import signal
@@ -18,12 +19,16 @@ from dgorl.live.ros2 import rclpy_node
 EXIT_TIMEOUT_S = 5.0
 ENDED = "the relay process has ended unexpectedly; its error output is above"
 
+log = logging.getLogger("dgorl.ros2")
+
 
 class RelayNode:
     """Forwards the methods of ``middleware.Node`` to an ``RclpyNode`` that runs in the interpreter ``python``.
 
     The two processes share a private socket pair, and the child exits when this process does. If the child fails,
     this process is asked to terminate, and :meth:`close` raises DgorlError.
+
+    Callbacks have their own thread, because one that publishes waits for a reply, which the receiving thread must read.
     """
 
     def __init__(self, python: str, *node_arguments: Any) -> None:
@@ -46,9 +51,13 @@ class RelayNode:
         self._lock = threading.Lock()
         self._replies: queue.SimpleQueue[tuple[str, Any]] = queue.SimpleQueue()
         self._callbacks: dict[str, Callable[[bytes], None]] = {}
+        self._messages: queue.Queue[tuple[str, bytes]] = queue.Queue()
+        self._room: dict[str, threading.Semaphore] = {}
         self._is_running = self._has_failed = False
         self._receiver = threading.Thread(target=self._receive, daemon=True)
         self._receiver.start()
+        self._dispatcher = threading.Thread(target=self._dispatch, daemon=True)
+        self._dispatcher.start()
         try:
             self._call("open", *node_arguments)
         except RuntimeError:
@@ -73,14 +82,14 @@ class RelayNode:
         return dict(self._call("published_types", list(topics)))
 
     def definitions(self, message_type: str) -> dict[str, str]:
-        """Return the installed .msg definitions of a type. A subscription's callback must not call this."""
+        """Return the installed .msg definitions of a type."""
         return dict(self._call("definitions", message_type))
 
     def subscribe(
         self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
     ) -> None:
-        """Pass each CDR-encoded message to ``callback`` in the receiving thread."""
-        self._callbacks[topic] = callback
+        """Pass each CDR-encoded message to ``callback`` in the callbacks' thread."""
+        self._register(topic, callback)
         self._call("subscribe", topic, message_type, latched, reliable)
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
@@ -92,8 +101,8 @@ class RelayNode:
         self._call("publish", topic, message)
 
     def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
-        """Offer a std_srvs/Trigger service. Each request calls ``callback`` in the receiving thread."""
-        self._callbacks[service] = callback
+        """Offer a std_srvs/Trigger service. Each request calls ``callback`` in the callbacks' thread."""
+        self._register(service, callback)
         self._call("serve", service)
 
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
@@ -110,10 +119,15 @@ class RelayNode:
             self._process.kill()
             self._process.wait()
         self._receiver.join()
+        self._dispatcher.join()
         self._connection.close()
         self._socket.close()
         if self._has_failed:
             raise DgorlError(ENDED)
+
+    def _register(self, name: str, callback: Callable[[bytes], None]) -> None:
+        self._room.setdefault(name, threading.Semaphore(rclpy_node.SUBSCRIPTION_DEPTH))
+        self._callbacks[name] = callback
 
     def _call(self, method: str, *arguments: Any) -> Any:
         with self._lock:
@@ -132,9 +146,21 @@ class RelayNode:
                 kind, value = self._connection.recv()
                 if kind in ("result", "error"):
                     self._replies.put((kind, value))
-                else:
-                    self._callbacks[kind](value)
+                elif self._room[kind].acquire(blocking=False):  # As in ROS, a topic's full queue loses messages.
+                    self._messages.put((kind, value))
+        self._messages.shutdown(immediate=True)
         self._replies.put(("error", ENDED))
         if self._is_running:
             self._has_failed = True
             os.kill(os.getpid(), signal.SIGTERM)
+
+    def _dispatch(self) -> None:
+        with suppress(queue.ShutDown):
+            while True:
+                name, message = self._messages.get()
+                self._room[name].release()
+                try:
+                    self._callbacks[name](message)
+                except RuntimeError as error:
+                    if self._is_running:
+                        log.warning("a message could not be handled", extra={"fields": {"topic": name, "why": error}})

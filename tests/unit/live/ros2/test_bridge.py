@@ -3,8 +3,10 @@
 import ast
 import json
 import subprocess
+import sys
 from collections.abc import Mapping
 from contextlib import closing
+from importlib.util import find_spec
 from itertools import islice
 from math import pi, sqrt
 from pathlib import Path
@@ -298,6 +300,16 @@ def test_topics_that_cannot_be_read_are_reported_once(tmp_path: Path, caplog: py
 def test_a_relay_that_cannot_start_is_reported(python: str, problem: str) -> None:
     with pytest.raises(DgorlError, match=problem):
         open_node(NodeSettings("dgorl", middleware="relay", ros_python=python))
+
+
+def test_a_sourced_ros_with_another_python_names_the_option(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ROS_DISTRO", "jazzy")
+    monkeypatch.setattr("dgorl.live.ros2.middleware.SYSTEM_PYTHON", sys.executable)
+    monkeypatch.setitem(sys.modules, "rosless", None)
+    if find_spec("rclpy"):
+        pytest.skip("rclpy is installed")
+    with pytest.raises(DgorlError, match=r"cannot import rclpy.*--ros-python"):
+        open_node(NodeSettings("dgorl"))
 
 
 def test_the_relay_script_is_compatible_with_humble() -> None:
