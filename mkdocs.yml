@@ -74,6 +74,7 @@ nav:
       - guide/troubleshooting.md
       - guide/steer.md
   - Tasks:
+      - how-to/install-python.md
       - how-to/python.md
       - how-to/follow-a-person.md
       - how-to/tags-among-anchors.md
