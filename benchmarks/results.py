@@ -91,7 +91,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "latency": live.measure,
     "encryption": encryption.measure,
 }
-IN_MANUAL = {"whole_teams", "real", "shifts", "day", "situations", "buildings", "steering", "speed"}
+IN_MANUAL = {"whole_teams", "real", "shifts", "situations", "buildings", "steering", "speed"}
 """The sections of ``PAGE``."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "steering"}
 NEEDS_TRACKS = {"whole_teams", "real"}
