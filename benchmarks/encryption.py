@@ -16,10 +16,11 @@ from dgorl.tools.fleet.fleet import Fleet
 from dgorl.tools.fleet.results import reports_of
 
 TEAM = Scenario(robots=3, period=0.1, steps=300, area=20.0, sensors=("range",))
-MOST_ALLOCATED_MB = {False: 49.0, True: 52.0}
+MOST_ALLOCATED_MB = {False: 54.0, True: 57.0}
 """The bound on an agent's memory without and with encryption.
 
 It leaves out shared libraries, because Linux maps up to 12 MB more of them if its file cache holds large blocks.
+It holds for Python 3.14, on which the same code needs 2.5 to 4 MB more than on 3.11.
 """
 
 
