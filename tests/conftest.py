@@ -3,12 +3,15 @@
 import gc
 import os
 import signal
+from collections.abc import Iterator
 from importlib import import_module
 from tempfile import TemporaryDirectory
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.internal.conjecture import providers
+
+from tests.support.live.leftovers import closing_new_journals
 
 # The profile `ci` is the default. It draws the same examples on every run, and waits for a busy machine. It reports a
 # failing example as it was found, because shrinking a simulation takes minutes.
@@ -61,6 +64,12 @@ def pytest_collection_finish() -> None:
     """Exclude the imported modules and the collected tests from garbage collection, which would scan them often."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def _closed_journals() -> Iterator[None]:
+    with closing_new_journals():
+        yield
 
 
 @pytest.fixture

@@ -17,6 +17,7 @@ from dgorl.measurements import Measurement, known_at, start_priors
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.journal.journal import Journal
 from dgorl.sensing.kinds import robots_of
+from tests.support.live.leftovers import JOURNALS
 from tests.support.live.memory import Air
 from tests.support.teams import settings
 
@@ -62,6 +63,7 @@ class Lab:
             starts=start_priors(self.team.starts),
             synchronous="normal",
         )
+        JOURNALS.append(journal)
         transport = Faulty(self.air.transport(robot), robot, self.faults, lambda: self.air.now)
         agent = agent_class(self.team)(robot, self.team, self.keys[robot], transport, journal, self.air.now)
         self.agents[robot] = agent

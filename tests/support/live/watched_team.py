@@ -16,6 +16,7 @@ from dgorl.measurements import Odometry
 from dgorl.protocol.bundles.keys import Key, generate
 from dgorl.protocol.journal.journal import Journal
 from dgorl.tools.diagnostics.team import Heard, diagnosis
+from tests.support.live.leftovers import JOURNALS
 from tests.support.live.memory import Air, MemoryTransport
 from tests.support.teams import settings
 
@@ -52,6 +53,7 @@ class WatchedTeam:
         file = file or self.file
         path = self.folder / (journal or f"{robot}.journal")
         opened = Journal.open(path, robot, file.roster, settings={}, keep=400.0, synchronous="normal")
+        JOURNALS.append(opened)
         transport = self.air.transport(robot, lambda now: now + offset)
         now = self.air.now + offset
         faulty = Faulty(transport, robot, self.faults, lambda: self.air.now)
