@@ -234,7 +234,10 @@ def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[.
         driver.put("local/r1/measurements", line + b"\nnonsense\n")
         until(lambda: agent.estimates() and agent.estimates()[-1].rejected)
         until(lambda: any(b'"error"' in payload for payload in received["driver"]))
-    assert read_report(received["driver"][0]).robot == "r1"
+        until(lambda: any(b'"type":"estimate"' in payload for payload in received["driver"]))
+    # A prediction may arrive before the first estimate.
+    first_estimate = next(line for line in received["driver"] if b'"type":"estimate"' in line)
+    assert read_report(first_estimate).robot == "r1"
     assert agent.end(signal.SIGTERM) == 0
     last = agent.estimates()[-1]
     assert last.rejected == {"bad line": 1}

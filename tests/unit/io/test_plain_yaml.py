@@ -26,7 +26,7 @@ READERS = (load, read_team, TeamFile.read)
         ("robots: [r1]\n\nradio: *mine\n", 3, "an alias (`*`) is not supported"),
         ("robots: [r1]\nradio: {<<: *mine}\n", 2, "an alias"),
         ("robots: [r1]\nwindow: " + "9" * 5000 + "\n", 2, "limit"),
-        ("robots: [r1]\nwindow: 2026-02-31\n", 2, "day is out of range"),
+        ("robots: [r1]\nwindow: 2026-02-31\n", 2, "day 31 must be in range"),
         ("robots: [r1]\nwindow: \x1b[31m\n", 2, "U+001B"),
         ("robots:\n  " + "[" * 20_000 + "\n", 2, "nested too deeply"),
     ],
