@@ -10,6 +10,7 @@ import os
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ from scipy.optimize import minimize
 import dgorl
 from benchmarks import tracker_alone
 from benchmarks.tables import number, table
-from benchmarks.tracker_alone import Case, Result
+from benchmarks.tracker_alone import Result
 from dgorl.estimator.sensors.statistics import STATISTICS, TrackerStatistics
 from dgorl.se2 import Array
 
@@ -47,8 +48,8 @@ STIFFNESS = 0.03
 LARGEST_DEVIATION = 1.5
 """A run counts as at most this many nats from the median of its team, because a team that is lost would dominate."""
 
-_cases: list[Case] = []
-"""The logs, which the worker processes inherit."""
+_load = cache(tracker_alone.load)
+"""Each worker process loads a log once, because a loaded one cannot be sent to it."""
 
 
 def value_of(statistics: Any, name: str) -> Any:
@@ -105,27 +106,26 @@ def find_best_steps(teams: Array, steps: Array, losses: Array) -> Array:
     return np.asarray(minimize(surface, np.zeros(len(slope)), jac=True, bounds=bounds, tol=1e-12).x)
 
 
-def fit(cases: Sequence[Case], names: Sequence[str], runs: int, seed: int, jobs: int) -> str:
+def fit(logs: Sequence[Path], names: Sequence[str], runs: int, seed: int, jobs: int) -> str:
     """Return the tables of the fitted values, and of each platform's scores with a fit that left it out."""
-    _cases[:] = cases
-    platforms = np.array([case.platform for case in cases])
+    platforms = np.array([_load(log).platform for log in logs])
     teams, steps = draw_runs(platforms.tolist(), runs, len(names), seed)
-    with multiprocessing.get_context("fork").Pool(jobs) as pool:
-        results = pool.starmap(_score, [(k, moved(names, each)) for k, each in zip(teams, steps, strict=True)], 4)
+    with multiprocessing.Pool(jobs) as pool:
+        results = pool.starmap(_score, [(logs[k], moved(names, each)) for k, each in zip(teams, steps, strict=True)], 4)
         losses, without = np.array([each.loss for each in results]), {}
         for name in sorted(set(platforms.tolist())):
             kept = platforms[teams] != name
             without[name] = moved(names, find_best_steps(teams[kept], steps[kept], losses[kept]))
-        before = pool.starmap(_score, [(k, STATISTICS) for k in range(len(cases))], 1)
-        after = pool.starmap(_score, [(k, without[case.platform]) for k, case in enumerate(cases)], 1)
+        before = pool.starmap(_score, [(log, STATISTICS) for log in logs], 1)
+        after = pool.starmap(_score, [(log, without[_load(log).platform]) for log in logs], 1)
     best = moved(names, find_best_steps(teams, steps, losses))
     values = [[name, f"{value_of(STATISTICS, name):.3g}", f"{value_of(best, name):.3g}"] for name in names]
     return f"{table(('Value', 'Present', 'Fitted'), values)}\n\n{_compare(platforms, before, after)}"
 
 
-def _score(team: int, statistics: TrackerStatistics) -> Result:
+def _score(log: Path, statistics: TrackerStatistics) -> Result:
     try:
-        return tracker_alone.score(_cases[team], statistics)
+        return tracker_alone.score(_load(log), statistics)
     except dgorl.errors.Undetermined:  # The tracker has diverged, which is the worst result.
         return Result(tracker_alone.MISLED_PRICE, np.nan, 0.0, 0.0, 0.0, np.nan)
 
@@ -165,12 +165,12 @@ def main(arguments: Sequence[str] | None = None) -> None:
             f"--runs must be at least {least} for these values and logs, --jobs at least 1, and --seed at least 0"
         )
     try:
-        cases = [tracker_alone.load(folder) for folder in given.logs]
+        cases = [_load(folder) for folder in given.logs]
     except (dgorl.DgorlError, OSError) as error:
         sys.exit(f"error: {error}")
     if len({case.platform for case in cases}) < 2:
         parser.error("the fit needs two or more platforms. Put the logs of each into a folder of its own")
-    print(fit(cases, given.values, given.runs, given.seed, given.jobs))
+    print(fit(given.logs, given.values, given.runs, given.seed, given.jobs))
 
 
 if __name__ == "__main__":
