@@ -31,7 +31,7 @@ def test_this_installation_passes_the_checks(dgorl: Dgorl) -> None:
     done = dgorl("doctor")
     assert done.returncode == 0, done.stdout + done.stderr
     assert "the compiled core works" in done.stdout
-    assert done.stdout.splitlines()[-1].startswith(("No problem was found.", "No problem was found; notes"))
+    assert done.stdout.splitlines()[-1].startswith(("No problem was found.", "No problem was found, with"))
 
 
 @pytest.mark.parametrize(
