@@ -23,6 +23,7 @@ from dgorl.localizer import Localizer
 from dgorl.measurements import Measurement, known_at
 
 Work = Callable[[], object]
+WARM_UP_CALLS = 10
 
 
 class SolveJob(NamedTuple):
@@ -34,9 +35,10 @@ class SolveJob(NamedTuple):
 
     def work(self) -> Iterator[Work]:
         """Yield one function, which solves the graph and whose instructions are to be counted."""
-        # Solve once beforehand, so that one-time initialization is not counted.
-        native.solve(*self)
-        native.graph.cache_clear()
+        # One-time work must not be counted. Python specializes a function's bytecode during its first calls.
+        for _ in range(WARM_UP_CALLS):
+            native.solve(*self)
+            native.graph.cache_clear()
         yield lambda: native.solve(*self)
 
 
