@@ -15,6 +15,7 @@ from typing import Any
 
 from dgorl.errors import DgorlError
 from dgorl.live.ros2 import rclpy_node
+from dgorl.live.ros2.backlog import Backlog
 
 EXIT_TIMEOUT_S = 5.0
 ENDED = "the relay process has ended unexpectedly; its error output is above"
@@ -51,8 +52,7 @@ class RelayNode:
         self._lock = threading.Lock()
         self._replies: queue.SimpleQueue[tuple[str, Any]] = queue.SimpleQueue()
         self._callbacks: dict[str, Callable[[bytes], None]] = {}
-        self._messages: queue.Queue[tuple[str, bytes]] = queue.Queue()
-        self._room: dict[str, threading.Semaphore] = {}
+        self._backlog = Backlog(rclpy_node.SUBSCRIPTION_DEPTH)
         self._is_running = self._has_failed = False
         self._receiver = threading.Thread(target=self._receive, daemon=True)
         self._receiver.start()
@@ -89,7 +89,7 @@ class RelayNode:
         self, topic: str, message_type: str, callback: Callable[[bytes], None], latched: bool, reliable: bool = False
     ) -> None:
         """Pass each CDR-encoded message to ``callback`` in the callbacks' thread."""
-        self._register(topic, callback)
+        self._callbacks[topic] = callback
         self._call("subscribe", topic, message_type, latched, reliable)
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
@@ -102,7 +102,7 @@ class RelayNode:
 
     def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
         """Offer a std_srvs/Trigger service. Each request calls ``callback`` in the callbacks' thread."""
-        self._register(service, callback)
+        self._callbacks[service] = callback
         self._call("serve", service)
 
     def repair_discovery(self, is_needed: Callable[[str], bool]) -> None:
@@ -125,10 +125,6 @@ class RelayNode:
         if self._has_failed:
             raise DgorlError(ENDED)
 
-    def _register(self, name: str, callback: Callable[[bytes], None]) -> None:
-        self._room.setdefault(name, threading.Semaphore(rclpy_node.SUBSCRIPTION_DEPTH))
-        self._callbacks[name] = callback
-
     def _call(self, method: str, *arguments: Any) -> Any:
         with self._lock:
             try:
@@ -146,9 +142,9 @@ class RelayNode:
                 kind, value = self._connection.recv()
                 if kind in ("result", "error"):
                     self._replies.put((kind, value))
-                elif self._room[kind].acquire(blocking=False):  # As in ROS, a topic's full queue loses messages.
-                    self._messages.put((kind, value))
-        self._messages.shutdown(immediate=True)
+                else:
+                    self._backlog.put(kind, value)
+        self._backlog.close()
         self._replies.put(("error", ENDED))
         if self._is_running:
             self._has_failed = True
@@ -157,8 +153,7 @@ class RelayNode:
     def _dispatch(self) -> None:
         with suppress(queue.ShutDown):
             while True:
-                name, message = self._messages.get()
-                self._room[name].release()
+                name, message = self._backlog.get()
                 try:
                     self._callbacks[name](message)
                 except RuntimeError as error:
