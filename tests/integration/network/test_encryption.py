@@ -2,7 +2,7 @@
 
 import socket
 import time
-from base64 import b64decode
+from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from dataclasses import replace
@@ -11,14 +11,15 @@ from pathlib import Path
 import pytest
 import yaml
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from dgorl.cli.watcher import Watcher, find_key, find_mismatched_robots
 from dgorl.errors import ConfigurationError
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer
-from dgorl.live.transport.certificates import derive_certificates
-from dgorl.live.transport.network import Network, make_transport
-from dgorl.live.transport.zenoh import NetworkError, ZenohTransport, open_session
+from dgorl.live.transport.certificates import VALIDITY, derive_certificates
+from dgorl.live.transport.network import MEMBER, Network, make_transport, zenoh_settings
+from dgorl.live.transport.zenoh import NetworkError, ZenohTransport, can_distrust_public_authorities, open_session
 from dgorl.protocol.bundles.keys import KeyFileError, generate, make_key
 from dgorl.tools.diagnostics.team import Heard, diagnosis
 from tests.integration.network.test_zenoh import DELIVERY_S, addresses, assert_fully_connected, until
@@ -95,6 +96,48 @@ def test_a_robot_does_not_talk_to_a_listener_with_another_key(site: Site) -> Non
     impostor = site.join("r1", team.network_for(site.keys["guest"]))
     robot = site.join("r2", team.network_for(site.keys["r2"]))
     assert not until(lambda: robot.present() or impostor.present(), 2 * DELIVERY_S)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("protocol", ["tcp", "udp"])
+@pytest.mark.parametrize(("name", "is_member"), [(MEMBER, True), ("example.org", False), (None, False)])
+def test_a_listener_that_only_another_authority_vouches_for_gets_nothing(
+    site: Site, protocol: str, name: str | None, is_member: bool
+) -> None:
+    """The further trust anchor stands for the public ones. The member's name shows that the link is really made."""
+    team = site.read(transport=section_of(protocol))
+    network = team.network_for(site.keys["r2"])
+    guest = site.keys["guest"]
+    subject = [] if name is None else [x509.NameAttribute(x509.NameOID.COMMON_NAME, name)]
+    issuer = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, guest.public)])
+    builder = x509.CertificateBuilder(issuer, x509.Name(subject), guest.private.public_key(), 1, *VALIDITY)
+    own = b64encode(builder.sign(guest.private, None).public_bytes(Encoding.PEM)).decode()
+    both = [guest.public, site.keys["r2"].public]
+    posing = replace(network, certificates=replace(derive_certificates(guest, both), own=own))
+    settings = zenoh_settings(posing, "r1", site.folder)
+    del settings["access_control"]
+    heard = []
+    with open_session(settings) as stranger:
+        stranger.declare_subscriber("**", heard.append)
+        stranger.liveliness().declare_subscriber("**", heard.append, history=True)
+        robot = site.join("r2", replace(network, certificates=derive_certificates(site.keys["r2"], both)))
+        assert until(lambda: stranger.info.peers_zid())
+
+        def exchange() -> bool:
+            robot.send("digest", b"12.0 7.5")
+            stranger.put("dgorl/lab/r1/digest", b"hello")
+            return any("r2" in str(sample.key_expr) for sample in heard) or bool(robot.poll())
+
+        assert until(exchange) if is_member else not until(exchange, 2 * DELIVERY_S)
+
+
+def test_an_own_authority_never_meets_multicast_discovery_while_the_web_is_trusted(site: Site) -> None:
+    if can_distrust_public_authorities():
+        pytest.skip("this Zenoh trusts only the team's authority")
+    (site.folder / "a.pem").touch()
+    team = site.read(transport={"tls": dict.fromkeys(("authority", "certificate", "key"), "a.pem")})
+    with pytest.raises(ConfigurationError, match=r"list the robots under `transport\.addresses`"):
+        site.join("r1", team.transport)
 
 
 def test_certificates_are_valid_whatever_the_clock_says() -> None:

@@ -33,6 +33,13 @@ BYTES_WAITING = 16 * 2**20
 PIPE_BYTES, READ_BYTES = 2**20, 2**16
 """The size of stdin's pipe, which keeps a writer from blocking while the agent starts, and the size of one read."""
 
+LOOPBACK_SESSION = {
+    "scouting/multicast/enabled": False,
+    "scouting/gossip/enabled": False,
+    "transport/link/protocols": ["tcp"],
+}
+"""Both ends of the local session use only the endpoint that they are given."""
+
 log = logging.getLogger("dgorl.agent")
 
 
@@ -165,16 +172,7 @@ class LocalSession:
     def __init__(self, robot: str, endpoint: str, take: Callable[[bytes], None]) -> None:
         port_of(endpoint)
         self._take = take
-        self._session = open_session(
-            {
-                "mode": "peer",
-                "listen/endpoints": [endpoint],
-                "scouting/multicast/enabled": False,
-                "scouting/gossip/enabled": False,
-                "transport/shared_memory/enabled": False,
-                "transport/link/rx/max_message_size": 2**20,
-            }
-        )
+        self._session = open_session({"mode": "peer", "listen/endpoints": [endpoint], **LOOPBACK_SESSION})
         self._session.declare_subscriber(f"local/{robot}/measurements", Callback(self._receive, indirect=False))
         self._estimate = self._session.declare_publisher(f"local/{robot}/estimate")
         self._prediction = self._session.declare_publisher(f"local/{robot}/prediction")

@@ -7,7 +7,7 @@ from typing import Literal
 import zenoh
 from zenoh.handlers import Callback
 
-from dgorl.live.agent.lines import port_of
+from dgorl.live.agent.lines import LOOPBACK_SESSION, port_of
 from dgorl.live.transport.zenoh import NetworkError, open_session
 
 RECONNECTION = {"period_init_ms": 200, "period_max_ms": 500, "period_increase_factor": 2}
@@ -22,12 +22,12 @@ class RemoteAgent:
 
     def __init__(self, robot: str, endpoint: str) -> None:
         port_of(endpoint)
-        settings: dict[str, object] = {
+        settings = {
             "mode": "client",
             "connect/endpoints": [endpoint],
-            "scouting/multicast/enabled": False,
+            "connect/retry": RECONNECTION,
+            **LOOPBACK_SESSION,
         }
-        settings["connect/retry"] = RECONNECTION
         try:
             self._session = open_session(settings)
         except NetworkError as error:

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from dgorl.live.transport.network import Certificates
+from dgorl.live.transport.network import MEMBER, Certificates
 from dgorl.protocol.bundles.keys import Key, public_key
 
 VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
@@ -21,7 +21,7 @@ VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, tzinfo=UTC)
 def derive_certificates(key: Key, trusted: Iterable[str]) -> Certificates:
     """Return the certificates of the machine with this private key. It accepts the ``trusted`` base64 public keys."""
     anchors = b"".join(_certify(public, subject=public, issuer=public, signer=key) for public in trusted)
-    own = _certify(key.public, subject="link", issuer=key.public, signer=key)
+    own = _certify(key.public, subject=MEMBER, issuer=key.public, signer=key)
     private = key.private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     return Certificates(*(b64encode(text).decode() for text in (anchors, own, private)))
 

@@ -31,6 +31,29 @@ ROUTER_PATIENCE_MS = 5000
 ENCRYPTED_PROTOCOLS = {"tcp": "tls", "tls": "tls", "udp": "quic", "quic": "quic"}
 """The protocol that an encrypted link uses for each protocol that an endpoint may name."""
 WITHOUT_ENCRYPTION = "`encrypt: false` under `transport`"
+MEMBER = "link"
+"""The common name of every derived certificate. A public authority may only give a domain or an address as that."""
+PUBLIC_AUTHORITIES = "transport/link/tls/use_public_pki"
+"""Unless this is false, Zenoh also connects to anybody with a certificate from a public authority of the web."""
+MEMBERS_ONLY = {
+    "enabled": True,
+    "default_permission": "deny",
+    "subjects": [{"id": "members", "cert_common_names": [MEMBER]}],
+    "rules": [
+        {
+            "id": "team",
+            "permission": "allow",
+            "flows": ["ingress", "egress"],
+            "key_exprs": ["**"],
+            "messages": [
+                *("put", "declare_subscriber"),
+                *("liveliness_token", "liveliness_query", "declare_liveliness_subscriber"),
+            ],
+        }
+    ],
+    "policies": [{"rules": ["team"], "subjects": ["members"]}],
+}
+"""Zenoh's access control. A link that only a public authority vouches for carries nothing."""
 
 
 @dataclass(frozen=True)
@@ -176,11 +199,11 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
         "scouting/multicast/interface": network.interface,
         "scouting/multicast/address": network.group,
         "scouting/delay": 0,
-        "transport/shared_memory/enabled": False,
+        "scouting/gossip/multihop": False,
+        # A second link to the same peer would share the first one's access.
+        "transport/unicast/max_links": 1,
         # A lost peer is detected after this many milliseconds.
         "transport/link/tx/lease": 3000,
-        # The team's messages are far smaller. Without a limit, a foreign message could exhaust the memory.
-        "transport/link/rx/max_message_size": 2**20,
     }
     if network.encrypt or network.tls is not None:
         settings["listen/endpoints"] = [_encrypted(each) for each in settings["listen/endpoints"]]
@@ -191,6 +214,9 @@ def zenoh_settings(network: Network, robot: str, folder: Path, *, watching: bool
         # Otherwise Zenoh would also connect over plain TCP to any peer that scouting or gossip announces.
         settings["transport/link/protocols"] = sorted({"tls", *protocols})
         settings |= {f"transport/link/tls/{key}": value for key, value in _tls_settings(network, robot, folder).items()}
+        settings[PUBLIC_AUTHORITIES] = False
+        if network.tls is None:
+            settings["access_control"] = MEMBERS_ONLY
     return settings
 
 
@@ -199,6 +225,7 @@ def _tls_settings(network: Network, robot: str, folder: Path) -> dict[str, Any]:
     settings: dict[str, Any] = {"enable_mtls": True}
     if network.tls is not None:
         settings["root_ca_certificate"] = _path(network.tls.authority, robot, folder)
+        settings["verify_name_on_connect"] = True
         settings["close_link_on_expiration"] = True
         for side in ("listen", "connect"):
             settings[f"{side}_certificate"] = _path(network.tls.certificate, robot, folder)

@@ -18,8 +18,8 @@ from typing import Any
 import zenoh
 from zenoh.handlers import Callback
 
-from dgorl.errors import DgorlError
-from dgorl.live.transport.network import WITHOUT_ENCRYPTION, Network, zenoh_settings
+from dgorl.errors import ConfigurationError, DgorlError
+from dgorl.live.transport.network import PUBLIC_AUTHORITIES, WITHOUT_ENCRYPTION, Network, zenoh_settings
 from dgorl.live.transport.transport import (
     CHANNELS,
     DETAILS,
@@ -46,14 +46,30 @@ CLOSE_TIMEOUT_S = 3.0
 """The longest time in seconds to wait for the session to close."""
 THROTTLE_S, THROTTLE_EVERY = 0.01, 20
 """The receiving thread sleeps this many seconds after this many excess messages, which slows down a flood."""
+CLOSED_SESSION = {
+    "adminspace/enabled": False,
+    "plugins_loading/enabled": False,
+    "transport/shared_memory/enabled": False,
+    "transport/link/rx/max_message_size": 2**20,
+}
+"""Whatever Zenoh's defaults are, no session offers its settings, loads code, shares memory or takes a huge message."""
 
 
 class NetworkError(DgorlError):
     """The network cannot be used as the team file specifies."""
 
 
+def can_distrust_public_authorities() -> bool:
+    """Return whether Zenoh has the setting for that. Its releases up to 1.10.2 always trust them."""
+    return PUBLIC_AUTHORITIES.rpartition("/")[2] in json.loads(zenoh.Config().get_json("transport/link/tls"))
+
+
 def open_session(settings: Mapping[str, Any]) -> zenoh.Session:
     """Open a Zenoh session from settings with slash-separated keys. Raises NetworkError with Zenoh's message."""
+    settings = {**CLOSED_SESSION, **settings}
+    if not can_distrust_public_authorities():
+        # Access control then keeps strangers from derived certificates, and the check of names from the user's.
+        settings.pop(PUBLIC_AUTHORITIES, None)
     try:
         configuration = zenoh.Config()
         for key, value in settings.items():
@@ -70,7 +86,8 @@ class ZenohTransport:
 
     It implements the NetworkTransport protocol. ``clock`` gives the arrival times in seconds. Each of the team's robots
     (``members``) has its own rate limit, and all other senders share one. With ``watching``, the transport receives
-    digests and telemetry and sends nothing. Raises ConfigurationError if a TLS file is missing from ``folder``.
+    digests and telemetry and sends nothing. Raises ConfigurationError if a TLS file is missing from ``folder``, or if
+    the settings would admit strangers.
     """
 
     encrypts = True
@@ -98,6 +115,11 @@ class ZenohTransport:
         self._rates = {name: Bucket(RATE, BURST) for name in members}
         self._others = Bucket(RATE, BURST)
         self._settings = zenoh_settings(network, robot, folder, watching=watching)
+        if network.tls is not None and network.multicast and not can_distrust_public_authorities():
+            raise ConfigurationError(
+                "`transport.tls` with multicast discovery would let anybody with a certificate of the web join; "
+                "list the robots under `transport.addresses`, and leave out `multicast`"
+            )
         self._needs_router_with_keys = network.needs_keys and network.mode == "client"
         self._team, self._own = team, f"dgorl/{team}/{robot}"
         self._publishers: dict[str, zenoh.Publisher] = {}

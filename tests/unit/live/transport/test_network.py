@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from dgorl.errors import ConfigurationError
-from dgorl.live.transport.network import Network, Tls, make_transport, zenoh_settings
+from dgorl.live.transport.network import Certificates, Network, Tls, make_transport, zenoh_settings
 from dgorl.live.transport.zenoh import ZenohTransport
 
 
@@ -44,3 +44,15 @@ def test_tls_allows_only_encrypted_links(tmp_path: Path, options: dict, protocol
 def test_a_robot_that_connects_over_loopback_also_listens_there(host: str, count: int) -> None:
     settings = zenoh_settings(Network(connect=(f"tcp/{host}:7451",), multicast=False), "r1", Path())
     assert settings["listen/endpoints"] == ["tcp/0.0.0.0:0", "tcp/127.0.0.1:0"][:count]
+
+
+@pytest.mark.parametrize("watching", [False, True])
+@pytest.mark.parametrize("has_authority", [False, True])
+def test_no_public_authority_is_trusted(tmp_path: Path, has_authority: bool, watching: bool) -> None:
+    (tmp_path / "a.pem").touch()
+    derived = Network(encrypt=True, certificates=Certificates("a", "b", "c"))
+    network = Network(tls=Tls("a.pem", "a.pem", "a.pem")) if has_authority else derived
+    settings = zenoh_settings(network, "r1", tmp_path, watching=watching)
+    assert settings["transport/link/tls/use_public_pki"] is False
+    assert settings["transport/link/tls/enable_mtls"] is True
+    assert settings["transport/link/tls/verify_name_on_connect"] is has_authority
