@@ -139,7 +139,7 @@ def main() -> None:
     parser.add_argument("--domain", type=int, default=os.environ.get("ROS_DOMAIN_ID") or 0, help="The ROS domain.")
     options = parser.parse_args()
     stop_signals: list[int] = []
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGTSTP):
         signal.signal(number, lambda number, _: stop_signals.append(number))
     try:
         robot = RclpyRobot(options)
@@ -168,8 +168,9 @@ def main() -> None:
             if text != shown:
                 print(shown := text, flush=True)
     finally:
-        robot.drive(0.0, 0.0)
-        time.sleep(COMMAND_PERIOD_S)  # The middleware needs a moment to deliver the command.
+        for _ in range(3):  # The middleware needs a moment to deliver the stop, and may lose one.
+            robot.drive(0.0, 0.0)
+            time.sleep(COMMAND_PERIOD_S)
 
 
 if __name__ == "__main__":

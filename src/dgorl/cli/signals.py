@@ -34,6 +34,21 @@ def report_interrupt() -> int:
     return INTERRUPTED
 
 
+@contextmanager
+def ending_on_keys() -> Iterator[None]:
+    """Treat the terminal's keys for suspending and quitting as SIGTERM, because both would skip all cleanup."""
+
+    def terminate(number: int, frame: FrameType | None) -> None:
+        signal.raise_signal(signal.SIGTERM)
+
+    before = {number: signal.signal(number, terminate) for number in (signal.SIGTSTP, signal.SIGQUIT)}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+
+
 REPEAT_S = 1.0
 """The seconds after which KeyboardInterrupt is raised again if it has not ended the command."""
 

@@ -1,6 +1,7 @@
 """Decides from a robot's estimates whether it may drive, and how fast."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from math import hypot, inf
 from typing import Protocol
 
@@ -85,6 +86,12 @@ class AnyEstimate(Protocol):
     @property
     def world_verdict(self) -> AnyVerdict | None:
         """The verdict on its world pose, or None without a world frame."""
+
+
+def stop_for_carrying(permit: Permit, robot: str) -> Permit:
+    """Return the permit of a robot that has been picked up. That stop applies with or without a world frame."""
+    verdict = verdict_without_pose(WorldStatus.CARRIED, robot, 0)
+    return replace(permit, stop_reason=StopReason.CARRIED, reason=f"{verdict.reason}; {verdict.resolve_by}")
 
 
 class PermitIssuer:

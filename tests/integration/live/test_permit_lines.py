@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from dgorl.live.telemetry.report import read_prediction, read_report
 from dgorl.permit.settings import PermitSettings
 from tests.support.live.bench import Bench
@@ -52,3 +54,32 @@ def test_the_lines_follow_the_robots_own_limit(tmp_path: Path) -> None:
         stand(bench, 2.0)
         bench.feed("r1", type="initial_pose", x=1.0, y=2.0, theta=0.0, sigma=0.5)
         assert stand(bench, 3.0)["permit"]["stop_reason"] == "uncertain"
+
+
+def test_carrying_ends_the_permit_at_once_in_a_team_without_a_world_frame(tmp_path: Path) -> None:
+    with Bench(tmp_path, 100.0) as bench:
+        agent = bench.start("r1", bench.team("robots: [r1]"))
+        stand(bench, 2.0)
+        bench.feed("r1", type="carried", stamp=bench.air.now)
+        assert agent.latest.predict(bench.air.now).permit.stop_reason == "carried"
+        assert stand(bench, 2.0)["permit"]["stop_reason"] == "carried"
+        bench.feed("r1", type="moved", stamp=bench.air.now)
+        assert stand(bench, 1.0)["permit"]["stop_reason"] == "no_pose"
+
+
+@pytest.mark.parametrize("waited_s", [None, 10.0, 3000.0])
+def test_a_move_while_the_agent_was_down_ends_the_saved_pose(tmp_path: Path, waited_s: float | None) -> None:
+    with Bench(tmp_path, 100.0) as bench:
+        team = bench.team("robots: [r1]\nmotion: {stays_when_off: true}")
+        agent = bench.start("r1", team)
+        stand(bench, 2.0)
+        bench.feed("r1", type="initial_pose", x=1.0, y=2.0, theta=0.0)
+        stand(bench, 15.0)
+        agent.publish(bench.air.now, bench.air.now, final=True)
+        bench.agents.pop("r1").close()
+        bench.air.now += 3600.0
+        bench.start("r1", team)
+        if waited_s is not None:
+            bench.feed("r1", type="moved", stamp=bench.air.now - waited_s)
+        reasons = {stand(bench, 0.5)["permit"]["stop_reason"] for _ in range(20)}
+        assert ("none" in reasons) is (waited_s is None)

@@ -13,6 +13,8 @@ TYPES = store()
 class FakeNode:
     def __init__(self, publishers: Mapping[str, str]) -> None:
         self.publishers = publishers
+        self.subscribers: dict[str, list[str]] = {}
+        self.commands: set[str] = set()
         self.callbacks: dict[str, Callable[[bytes], None]] = {}
         self.advertised: dict[str, str] = {}
         self.latched: set[str] = set()
@@ -27,6 +29,12 @@ class FakeNode:
 
     def published_types(self, topics: Collection[str]) -> dict[str, str]:
         return {topic: kind for topic, kind in self.publishers.items() if topic in topics}
+
+    def subscribed_types(self, topic: str) -> list[str]:
+        return self.subscribers.get(topic, [])
+
+    def stop_at_end(self, topic: str) -> None:
+        self.commands.add(topic)
 
     def definitions(self, message_type: str) -> dict[str, str]:
         return {}

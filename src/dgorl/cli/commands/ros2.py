@@ -14,10 +14,10 @@ from __future__ import annotations
 import logging
 import os
 import re
-import time
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Literal, Optional
@@ -27,8 +27,9 @@ from tyro.conf import arg
 from dgorl.cli.commands.agent import RobotOptions, parse_robot_options, run_robot, team_of
 from dgorl.cli.parsing import Endpoint, Folder
 from dgorl.cli.permit_options import check_permit_options, read_permit_settings
+from dgorl.cli.signals import ending_on_keys
 from dgorl.configuration import supplied_settings
-from dgorl.errors import ConfigurationError
+from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.live.agent.json_logs import log_to_stderr
 
 if TYPE_CHECKING:
@@ -99,7 +100,7 @@ class Options(RobotOptions):
     guarded_topic: Annotated[str, arg(metavar="TOPIC")] = "cmd_vel"
     """With --guard, the topic that the robot's base obeys."""
     guard_stamped: bool = False
-    """With --guard, both topics have the type TwistStamped instead of Twist."""
+    """With --guard, assume TwistStamped instead of Twist until the controller and the base have been discovered."""
     deceleration: Annotated[float, arg(metavar="M/S2")] = 1.0
     """With --guard, the deceleration that the robot's brakes always achieve."""
 
@@ -131,8 +132,10 @@ def _start(options: Options, ros_arguments: Sequence[str]) -> None:
     middleware, node = open_node(
         NodeSettings(name, options.namespace, domain, options.middleware, options.ros_python, ros_arguments)
     )
-    with closing(node):
+    with ExitStack() as stack, closing(node):
         options = _apply_parameters(options, node)
+        if options.guard is not None:
+            stack.enter_context(ending_on_keys())
         log_to_stderr(options.robot, options.log_level)
         log.info("created the ROS 2 node", extra={"fields": {"middleware": middleware, "domain": domain}})
         settings, subscribe_early = _bridge_settings(options), middleware != "dds"
@@ -168,17 +171,14 @@ def _bridge_settings(options: Options) -> BridgeSettings:
     from dgorl.logs.bags.antennas import with_configured_antennas
     from dgorl.logs.bags.lift_messages import sees_lifts
     from dgorl.measurements import WORLD
+    from dgorl.protocol.journal.file import state_journal
     from dgorl.sensing.radio import antennas_of
 
     if options.local is not None and options.use_sim_time:
         raise ConfigurationError("--use-sim-time needs the agent in this process. Leave out --local.")
     if options.local is not None and options.predict_rate:
         raise ConfigurationError("with --local, give --predict-rate to `dgorl agent`, which makes the predictions")
-    tf_topic = options.tf_topic
-    if tf_topic is None:
-        tf_topic = "tf" if options.localizer else "/tf"
-    if not ABSOLUTE_NAME.fullmatch(resolve(tf_topic, options.namespace)):
-        raise ConfigurationError(f"--tf-topic must be a topic name such as /tf, got {tf_topic!r}")
+    tf_topic = _choose_tf_topic(options)
     team_tf = options.team_tf or options.localizer
     flag = "--localizer" if options.localizer else "--team-tf"
     _check_tolerance(options)
@@ -235,8 +235,20 @@ def _bridge_settings(options: Options) -> BridgeSettings:
         detects_lifts=wants_lifts and not sees_lifts(bag_map, options.robot, team.configuration),
         has_odometry_heights=not has_height_topic(bag_map, options.robot) and team.configuration.heights_from_odometry,
         speed_limit_topic=options.speed_limit_topic,
+        speed_limit_file=(options.journal or state_journal(team.team, options.robot)).with_suffix(".speed-limit"),
         guard=_guard_settings(options, team),
     )
+
+
+def _choose_tf_topic(options: Options) -> str:
+    from dgorl.live.ros2.live_map import ABSOLUTE_NAME, resolve
+
+    tf_topic = options.tf_topic
+    if tf_topic is None:
+        tf_topic = "tf" if options.localizer else "/tf"
+    if not ABSOLUTE_NAME.fullmatch(resolve(tf_topic, options.namespace)):
+        raise ConfigurationError(f"--tf-topic must be a topic name such as /tf, got {tf_topic!r}")
+    return tf_topic
 
 
 def _guard_settings(options: Options, team: TeamFile) -> GuardSettings | None:
@@ -326,20 +338,37 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
 
 
 def _feed_agent(endpoint: str, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
-    """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT."""
+    """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT. Raises DgorlError for an older agent."""
+    from dgorl.live.agent.outbox import Outbox
     from dgorl.live.agent.remote import RemoteAgent
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.runtime.resources import StopSignals
 
+    refusals: list[DgorlError] = []
+
+    def take(give: Callable[[bytes], None], line: bytes) -> None:
+        try:
+            give(line)
+        except DgorlError as error:
+            refusals.append(error)
+
+    def take_update(line: bytes) -> None:
+        outbox.note_update()
+        take(bridge.estimate, line)
+
     with (
         StopSignals() as stop,
         closing(RemoteAgent(settings.robot, endpoint)) as agent,
-        closing(Bridge(settings, node, agent.send_line, subscribe_early=subscribe_early)) as bridge,
+        closing(Outbox(settings.robot, endpoint)) as outbox,
+        closing(Bridge(settings, node, outbox.put, subscribe_early=subscribe_early)) as bridge,
     ):
-        agent.listen("estimate", bridge.estimate)
-        agent.listen("prediction" if settings.guard is None else "control", bridge.prediction)
-        while not stop.received:
-            time.sleep(STOP_POLL_PERIOD_S)
+        agent.listen("estimate", take_update)
+        agent.listen("prediction" if settings.guard is None else "control", partial(take, bridge.prediction))
+        while not (stop.received or refusals):
+            outbox.wait(STOP_POLL_PERIOD_S)
+            outbox.flush(agent)
+    if refusals:
+        raise refusals[0]
 
 
 def _wait_for_clock(node: Node) -> SimClock:

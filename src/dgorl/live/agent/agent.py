@@ -45,7 +45,7 @@ from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import TelemetryWriter
 from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
-from dgorl.permit.issuer import PermitIssuer
+from dgorl.permit.issuer import PermitIssuer, stop_for_carrying
 from dgorl.permit.settings import PermitSettings
 from dgorl.protocol.bundles.bundle import Moved, Sealed, segment_epoch
 from dgorl.protocol.bundles.bundler import Bundler, OdometryRow
@@ -191,15 +191,21 @@ class Agent:
                 elif isinstance(each, HeldFix):
                     self._hold(each.fix)
                 elif isinstance(each, Carried):
-                    self._sensors.pick_up(each.stamp)
-                    self._forget_odometry_poses(each.stamp)
-                    self._save_segment()
+                    self._pick_up(each.stamp)
                 elif isinstance(each, Moved) or self._screen.accept(each):
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
             self._rejected[error.reason if isinstance(error, InvalidValue) else BAD_LINE] += 1
             return ErrorLine(str(error), line[:QUOTED_BYTES].decode(errors="replace"))
         return None
+
+    def _pick_up(self, stamp: float) -> None:
+        """Leave out the odometry from ``stamp`` seconds on, and end the permit of the predictions at once."""
+        self._sensors.pick_up(stamp)
+        self._forget_odometry_poses(stamp)
+        self._save_segment()
+        if (latest := self.latest) is not None and latest.permit is not None:
+            self._estimator.latest = replace(latest, permit=stop_for_carrying(latest.permit, self.robot))
 
     def _warn_once(self, what: str) -> None:
         if what not in self._unknown_keys and len(self._unknown_keys) < MOST_UNKNOWN_KEYS:
@@ -578,6 +584,8 @@ class Agent:
             return report
         silent = find_silent_peers(self.team.roster, self.robot, report.peers)
         permit = self._issue_permit(report)
+        if self._sensors.is_carried:
+            permit = stop_for_carrying(permit, self.robot)
         if self.latest is not None:
             self._estimator.latest = replace(self.latest, permit=permit, silent_peers=silent)
         return structs.replace(report, peers=report.peers | silent, permit=permit)

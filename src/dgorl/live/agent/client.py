@@ -16,6 +16,7 @@ from dgorl.errors import DgorlError, MeasurementError, expect
 from dgorl.estimate import Estimate
 from dgorl.live.agent.lines import port_of
 from dgorl.live.agent.newest import NewestEstimate
+from dgorl.live.agent.outbox import Outbox
 from dgorl.live.agent.remote import RemoteAgent
 from dgorl.live.agent.sensor_lines import Carried, line_of
 from dgorl.live.telemetry.report import ErrorLine
@@ -26,10 +27,6 @@ from dgorl.sensing.kinds import robots_of
 
 DEFAULT_ENDPOINT = "tcp/127.0.0.1:7448"
 RETRY_S = 0.2
-MOST_WAITING_LINES = 5000
-LONGEST_WAIT_S = 10.0
-"""While no agent listens, so many measurements wait for so long. They then bridge its restart."""
-LINES_PER_MESSAGE = 200
 WARNING_INTERVAL_S = 10.0
 CLOSING_S = 2.0
 
@@ -51,11 +48,10 @@ class Client:
         port_of(endpoint)
         self.robot = robot
         self.errors: deque[str] = deque(maxlen=100)
-        """Why the agent has refused measurements, the newest last. They are also logged as warnings."""
+        """Why the agent has refused measurements or is refused itself, the newest last. Each is also logged."""
         self._endpoint = endpoint
-        self._waiting: deque[tuple[float, bytes]] = deque(maxlen=MOST_WAITING_LINES)
+        self._outbox = Outbox(robot, endpoint)
         self._newest = NewestEstimate()
-        self._has_work = threading.Event()
         self._closed = threading.Event()
         self._heard_at = time.monotonic()
         self._warned_at = -inf
@@ -83,7 +79,10 @@ class Client:
         self._send(line_of(Carried(time.time())))
 
     def moved(self) -> None:
-        """Report that the robot has been moved by hand, so that the team relocalizes it."""
+        """Report that the robot has been moved by hand, so that the team relocalizes it.
+
+        The report waits for the agent however long that is down, even beyond the end of this program.
+        """
         self._send(line_of(Moved(time.time())))
 
     def estimate(self) -> Estimate | None:
@@ -102,46 +101,53 @@ class Client:
     def close(self) -> None:
         """Send the waiting measurements if an agent listens, and disconnect. This takes at most two seconds."""
         self._closed.set()
-        self._has_work.set()
         self._thread.join(CLOSING_S)
 
     def _send(self, line: bytes) -> None:
         if self._closed.is_set():
             raise DgorlError("this client is closed; create another one")
-        self._waiting.append((time.monotonic(), line))
-        self._has_work.set()
+        self._outbox.put(line)
 
     def _run(self) -> None:
-        while not self._closed.is_set():
-            try:
-                with closing(RemoteAgent(self.robot, self._endpoint)) as agent:
-                    self._serve(agent)
-            except NetworkError, zenoh.ZError:
-                self._check_silence()
-                self._closed.wait(RETRY_S)
+        with closing(self._outbox):
+            is_last = False
+            while not is_last:
+                is_last = self._closed.is_set()
+                try:
+                    with closing(RemoteAgent(self.robot, self._endpoint)) as agent:
+                        self._serve(agent)
+                        return
+                except NetworkError, zenoh.ZError:
+                    self._outbox.flush(None)
+                    self._check_silence()
+                    self._closed.wait(RETRY_S)
 
     def _serve(self, agent: RemoteAgent) -> None:
         """Exchange lines until the client is closed. An open session reconnects by itself."""
-        agent.listen("estimate", partial(self._take, self._newest.take_update))
+        agent.listen("estimate", self._take_update)
         agent.listen("control", partial(self._take, self._newest.take_prediction))
         agent.listen("errors", self._take_error)
+        opened_at = time.monotonic()
         is_last = False
         while not is_last:
-            self._has_work.wait(RETRY_S)
-            self._has_work.clear()
-            is_last = self._closed.is_set()
-            while self._waiting and agent.is_listening:
-                taken = [self._waiting.popleft() for _ in range(min(len(self._waiting), LINES_PER_MESSAGE))]
-                oldest = time.monotonic() - LONGEST_WAIT_S
-                agent.send_line(b"\n".join(line for at, line in taken if at >= oldest))
+            self._outbox.wait(RETRY_S)
+            # A session that has only just opened needs a moment to find its agent.
+            is_last = self._closed.is_set() and (agent.is_listening or time.monotonic() > opened_at + CLOSING_S / 2)
+            self._outbox.flush(agent)
             self._check_silence()
+
+    def _take_update(self, line: bytes) -> None:
+        self._outbox.note_update()
+        self._take(self._newest.take_update, line)
 
     def _take(self, take: Callable[[bytes], None], line: bytes) -> None:
         self._heard_at = time.monotonic()
         try:
             take(line)
         except DgorlError as error:
-            self._warn(f"{error}. Do the agent and this program use the same release?")
+            if str(error) not in self.errors:
+                self.errors.append(str(error))
+            self._warn(f"the agent of {self.robot} is refused: {error}")
 
     def _take_error(self, line: bytes) -> None:
         try:

@@ -10,12 +10,13 @@ from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.estimate import Estimate
 from dgorl.io.size_limits import json_problem
-from dgorl.live.agent.sensor_lines import read_line
+from dgorl.live.agent.sensor_lines import Carried, read_line
 from dgorl.localizer import Localizer, Team
-from dgorl.measurements import LARGEST, Measurement, Movement
-from dgorl.permit.issuer import PermitIssuer
+from dgorl.measurements import LARGEST, Measurement, Movement, YawRate
+from dgorl.permit.issuer import PermitIssuer, stop_for_carrying
 from dgorl.permit.settings import PermitSettings
 from dgorl.protocol.bundles.bundle import Moved
+from dgorl.runtime.deferred import changed
 
 LARGEST_DRIFT = 1e-3
 """The clock of a microcontroller is taken to be slow by at most this share."""
@@ -38,6 +39,7 @@ class _Robot:
     stamp: float = -inf
     """The newest time on the robot's clock."""
     epoch: int = 0
+    is_carried: bool = False
     odometry_end: tuple[float, float] = (-inf, -inf)
     """On the robot's clock and on the hub's."""
 
@@ -71,12 +73,17 @@ class Hub:
         for each in read if isinstance(read, tuple) else (read,):
             if isinstance(each, Moved):
                 state.epoch += 1
+                state.is_carried = False
+            elif isinstance(each, Carried):
+                state.is_carried = True
+            elif state.is_carried and isinstance(each, Movement | YawRate):
+                continue
             elif isinstance(each, Movement):
                 self.localizers[robot].add(_continue_odometry(state, each))
             elif isinstance(each, Measurement):
                 self.localizers[robot].add(each)
             else:
-                raise MeasurementError("a hub takes measurements and `moved`; this line needs an agent")
+                raise MeasurementError("a hub takes measurements, `carried` and `moved`; this line needs an agent")
         self._robots[robot] = state
 
     def estimates(self, now: float) -> dict[str, Estimate]:
@@ -85,7 +92,13 @@ class Hub:
         if is_update:
             self._updated_at = now
         found = {name: each.update(now) if is_update else each.predict(now) for name, each in self.localizers.items()}
-        return {name: self._issuers[name].attach(each, now, is_update=is_update) for name, each in found.items()}
+        return {name: self._attach_permit(each, now, is_update=is_update) for name, each in found.items()}
+
+    def _attach_permit(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
+        estimate = self._issuers[estimate.robot].attach(estimate, now, is_update=is_update)
+        if estimate.permit is None or not self._robots[estimate.robot].is_carried:
+            return estimate
+        return changed(estimate, permit=stop_for_carrying(estimate.permit, estimate.robot))
 
 
 def _find_stamp(line: bytes) -> float:

@@ -2,10 +2,11 @@
 
 import threading
 import time
+from collections.abc import Callable
 from typing import NamedTuple
 
 from dgorl.estimate import Estimate
-from dgorl.live.telemetry.written import read_estimate
+from dgorl.live.telemetry.written import read_line_at
 from dgorl.runtime.deferred import changed
 
 OUTDATED_S = 1.0
@@ -21,16 +22,20 @@ class _Received(NamedTuple):
 
 
 class NewestEstimate:
-    """Any thread may use it. The methods that take a line raise DgorlError if that holds no estimate."""
+    """Any thread may use it. The methods that take a line raise DgorlError if that holds no estimate.
 
-    def __init__(self) -> None:
+    ``now`` returns the time in seconds by which the robot dates its measurements.
+    """
+
+    def __init__(self, now: Callable[[], float] = time.time) -> None:
+        self._now = now
         self._update: Estimate | None = None
         self._newest: _Received | None = None
         self._taking = threading.Lock()
 
     def take_update(self, line: bytes) -> None:
         """Take an estimate line."""
-        estimate = read_estimate(line)
+        estimate = read_line_at(line, self._now())
         if estimate.calibration is None and self._update is not None:  # Only every tenth line has it.
             estimate = changed(estimate, calibration=self._update.calibration)
         self._update = estimate
@@ -38,7 +43,7 @@ class NewestEstimate:
 
     def take_prediction(self, line: bytes) -> None:
         """Take a prediction line."""
-        estimate = read_estimate(line)
+        estimate = read_line_at(line, self._now())
         if (update := self._update) is not None:
             estimate = changed(estimate, **{name: getattr(update, name) for name in _OF_UPDATES})
         self._offer(estimate)

@@ -103,7 +103,7 @@ def height_of(estimate: Estimate) -> tuple[float, float] | None:
 
 
 class PredictionPublisher:
-    """Calls ``publish`` with a JSON line ``rate_hz`` times per second from its own thread, so no update delays it.
+    """Calls ``publish`` with a prediction ``rate_hz`` times per second from its own thread, so no update delays it.
 
     Assign each new estimate to ``latest``. Nothing is published while it is None, while ``is_wanted`` says no,
     or if the rate is 0.
@@ -113,7 +113,7 @@ class PredictionPublisher:
         self,
         rate_hz: float,
         now: Callable[[], float],
-        publish: Callable[[bytes], None],
+        publish: Callable[[Prediction], None],
         is_wanted: Callable[[], bool] = lambda: True,
     ) -> None:
         self._is_wanted = is_wanted
@@ -139,6 +139,6 @@ class PredictionPublisher:
             now, latest = self._now(), self.latest
             try:
                 if latest is not None and self._is_wanted():
-                    self._publish(replace(latest.predict(now), overloaded=self.is_overloaded).line())
+                    self._publish(replace(latest.predict(now), overloaded=self.is_overloaded))
             except Exception:  # One failure must not end all later predictions.
                 log.exception("a prediction failed")

@@ -12,6 +12,8 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec import structs
+
 from dgorl.configuration import supplied_settings
 from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.estimator.times import journal_length
@@ -22,11 +24,11 @@ from dgorl.live.agent.json_logs import log_repeats
 from dgorl.live.agent.late_clock import inherit
 from dgorl.live.agent.lines import AgentOutput, LineQueue, LinesIn, LinesOut, LocalSession, port_of
 from dgorl.live.agent.predictions import CONTROL_RATE_HZ, PredictionPublisher
-from dgorl.live.agent.robot_clock import MachineClock, Pace
+from dgorl.live.agent.robot_clock import SMALLEST_STEP_S, MachineClock, Pace
 from dgorl.live.agent.schedule import Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report, with_lateness, without_expired
+from dgorl.live.telemetry.report import Prediction, Report, with_lateness, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
@@ -293,6 +295,7 @@ class _Process:
                     self._reload(agent)
                 now = self.now()  # A bundle must not end later than the input that has been read.
                 self._take_lines(agent)
+                self._predictions.latest = agent.latest  # A line may have ended the permit.
                 if self._needs_new_session:
                     agent.publish(now, now, final=True)
                     return False
@@ -407,7 +410,7 @@ class _Process:
         self.event_log.report(report)
         self.event_log.report_load(report, self.setup.team, self.setup.predict_rate)
         now = self.now()
-        line = without_expired(with_lateness(report, now), now).line()
+        line = self._write_line(without_expired(with_lateness(report, now), now))
         self.out.write(line)
         if self.local is not None:
             self.local.estimate(line)
@@ -415,7 +418,13 @@ class _Process:
     def _needs_predictions(self) -> bool:
         return self.setup.predict_rate > 0 or (isinstance(self.local, LocalSession) and self.local.has_controller)
 
-    def _publish_prediction(self, line: bytes) -> None:
+    def _write_line(self, output: Report | Prediction) -> bytes:
+        """Return a line from which a reader can tell its age, even if the robot's clock is not the system's."""
+        behind = 0.0 if self.setup.door and self.setup.pace else time.time() - self.now()  # The node shares its pace.
+        return (structs.replace(output, clock_behind=behind) if abs(behind) > SMALLEST_STEP_S else output).line()
+
+    def _publish_prediction(self, prediction: Prediction) -> None:
+        line = self._write_line(prediction)
         if isinstance(self.local, LocalSession):
             self.local.control(line)
         if not self.setup.predict_rate:

@@ -270,6 +270,8 @@ def read_line(
     except ArithmeticError as error:
         raise MeasurementError(f"the values are too large or too small to compute with: {error}") from error
     first = measured[0] if isinstance(measured, tuple) else measured
+    if isinstance(first, Moved | Carried) and first.stamp < now - history:  # However old it is, the pose is void.
+        return type(first)(now - history)
     if isinstance(first, Notice):
         _check_time(first.stamp, now, history)
     else:

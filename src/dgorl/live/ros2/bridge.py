@@ -10,6 +10,7 @@ import os
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 from dgorl.errors import DgorlError
@@ -22,10 +23,12 @@ from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings, ros_name
 from dgorl.live.telemetry.report import Prediction, Report, read_prediction, read_report
+from dgorl.live.telemetry.written import read_estimate
 from dgorl.measurements import WORLD
 
 DISCOVERY_PERIOD_S = 0.3
 GUARD_PERIOD_S = 0.05
+MANEUVER_CHECK_S = 0.1
 QUEUE_LENGTH = 4
 """If more estimates than this wait to be published, the oldest is dropped."""
 DISTRIBUTIONS_WITHOUT_PERMIT = ("dashing", "eloquent", "foxy", "galactic", "humble", "iron")
@@ -52,7 +55,8 @@ class Bridge:
         try:
             self._outputs = Outputs(settings, node, self._inputs)
             if settings.guard is not None:
-                self._guard = CommandGuard(settings, settings.guard, node, self._outputs.prefix + "guard")
+                topic = self._outputs.prefix + "guard"
+                self._guard = CommandGuard(settings, settings.guard, node, topic, subscribe_early)
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
 
@@ -85,7 +89,11 @@ class Bridge:
             thread.start()
 
     def estimate(self, line: bytes) -> None:
-        """Queue one of the agent's estimates for publishing. This never blocks."""
+        """Queue one of the agent's estimates for publishing. This never blocks.
+
+        Raises DgorlError for the line of an agent that is not supported.
+        """
+        read_estimate(line)
         report = read_report(line)
         if self._guard is not None:
             self._guard.take_update(line)
@@ -108,11 +116,15 @@ class Bridge:
         """Ignore the agent's answer to a rejected line, which the agent has already logged."""
 
     def close(self) -> None:
-        """Publish the queued estimates and stop."""
+        """Stop the robot, publish the queued estimates, and end."""
         self._closed.set()
         self._has_output.set()
-        for thread in self._threads:
-            thread.join(3.0)
+        with suppress(RuntimeError):  # A node that has failed stops the robot by itself.
+            if self._guard is not None:
+                self._guard.close()
+            for thread in self._threads:
+                thread.join(3.0)
+            self._outputs.close()
 
     def _note_reset(self, before: float, after: float) -> None:
         self._resets.append((before, after))
@@ -139,6 +151,8 @@ class Bridge:
                     self._has_new_peer.clear()
                     self._inputs.use_map(self._settings.reload_map())
                 self._inputs.poll()
+                if self._guard is not None:
+                    self._guard.discover()
                 self._node.repair_discovery(self._is_needed)
             except (DgorlError, RuntimeError) as error:
                 log.error("cannot update the subscriptions", extra={"fields": {"why": str(error)}})
@@ -159,7 +173,8 @@ class Bridge:
                 elif self._predictions:
                     self._outputs.publish_prediction(self._predictions.popleft())
                 else:
-                    self._has_output.wait()
+                    self._outputs.maneuver.end_if_expired()
+                    self._has_output.wait(MANEUVER_CHECK_S)
                     self._has_output.clear()
             except (DgorlError, RuntimeError) as error:
                 log.error("cannot publish an estimate", extra={"fields": {"why": str(error)}})

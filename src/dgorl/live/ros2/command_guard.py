@@ -4,50 +4,51 @@ import logging
 import threading
 import time
 from math import inf, isfinite
-from typing import NamedTuple
 
 from dgorl.guard.guard import Guard
+from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.io.text import printable
 from dgorl.live.agent.newest import NewestEstimate
-from dgorl.live.ros2 import messages
-from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
+from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings
 
-TWIST = "geometry_msgs/msg/Twist"
 REASON = "std_msgs/msg/String"
 COMMAND_TIMEOUT_S = 0.5
-"""A command is checked against the newest estimate for this long. A stop follows, and then silence."""
+"""A command is checked against the newest estimate until it is this old. A stop follows, and then silence."""
+_STOP = Velocity()
+_FAILED = Intervention(InterventionCause.STALE_ESTIMATE, "the guard has failed; report the traceback in the node's log")
 
 log = logging.getLogger("dgorl.ros2")
 
 
-class _Command(NamedTuple):
-    vx: float = 0.0
-    vy: float = 0.0
-    vz: float = 0.0
-    omega: float = 0.0
-
-
 class CommandGuard:
-    """Guards the commands of one robot, and publishes why on ``reason_topic``. Raises RuntimeError if the node does."""
+    """Guards the commands of one robot, and publishes why on ``reason_topic``. Raises RuntimeError if the node does.
 
-    def __init__(self, settings: BridgeSettings, own: GuardSettings, node: Node, reason_topic: str) -> None:
-        self._settings = settings
+    Any thread may call its methods. With ``subscribe_early``, it subscribes before it has discovered the controller.
+    """
+
+    def __init__(
+        self, settings: BridgeSettings, own: GuardSettings, node: Node, reason_topic: str, subscribe_early: bool = True
+    ) -> None:
+        self._now = settings.now
         self._node = node
-        self._output = own.output
         self._reason_topic = reason_topic
-        self._type = messages.VELOCITY if own.is_stamped else TWIST
-        self._layouts = MessageTypes().layouts(self._type)[0]
         radius = settings.permit.robot_radius
         self._guard = Guard(radius, own.deceleration, peer_radius=settings.permit.peer_radius or radius)
-        self._newest = NewestEstimate()
+        self._newest = NewestEstimate(settings.now)
         self._moves_sideways = own.moves_sideways
-        self._wanted: _Command | None = None
-        self._wanted_at = -inf
+        self._wanted: Command | None = None
+        self._expires_at = -inf
+        """The end of the wanted command on the monotonic clock."""
+        self._refusal: Intervention | None = None
+        self._is_closed = False
         self._lock = threading.Lock()
-        node.advertise(own.output, self._type)
+        self._topics = CommandTopics(settings, own, node, self._take_command)
         node.advertise(reason_topic, REASON)
-        node.subscribe(own.input, self._type, self._take_command, False)
+        if subscribe_early:
+            self._topics.assume_types()
+        self.discover()
 
     def take_update(self, line: bytes) -> None:
         """Take an estimate line of the agent."""
@@ -57,47 +58,76 @@ class CommandGuard:
         """Take a prediction line of the agent."""
         self._newest.take_prediction(line)
 
+    def discover(self) -> None:
+        """Follow the message types of the controller and the base. Only one thread may call this, regularly."""
+        published, subscribed = self._topics.find_types()
+        self._topics.follow_controller(published)  # Under the lock, this would wait for a callback that needs it.
+        with self._lock:
+            self._topics.follow_base(subscribed)
+
     def check(self) -> None:
         """Filter the present command by the newest estimate. Without a command, the guard only follows the peers."""
         with self._lock:
-            if self._wanted is None:
-                self._filter(_Command())
+            if self._is_closed:
                 return
-            if time.monotonic() - self._wanted_at > COMMAND_TIMEOUT_S:
+            had_command = self._wanted is not None
+            if time.monotonic() > self._expires_at:
                 self._wanted = None
-            self._publish(self._filter(self._wanted or _Command()))
+            try:
+                velocity = self._filter(_STOP if self._wanted is None else self._wanted.velocity)
+                why = self._refusal or self._guard.intervention
+            except Exception:  # The base would keep its last command.
+                log.exception("the guard has failed, so the robot stops")
+                velocity, why = _STOP, _FAILED
+            if had_command:
+                self._publish(velocity, why)
 
-    def _take_command(self, raw: bytes) -> None:
-        try:
-            message = decode(self._layouts, self._type, raw)
-        except UndecodableMessage as error:
-            log.warning("a command cannot be decoded; check --guard-stamped", extra={"fields": {"why": str(error)}})
-            return
-        twist = message if self._type == TWIST else message.twist
+    def close(self) -> None:
+        """Stop the robot if it follows a command, and pass on no other."""
         with self._lock:
-            self._wanted = _Command(twist.linear.x, twist.linear.y, twist.linear.z, twist.angular.z)
-            self._wanted_at = time.monotonic()
-        self.check()
+            self._is_closed = True
+            if self._wanted is not None:
+                self._wanted = None
+                self._publish(_STOP, None)
 
-    def _filter(self, wanted: _Command) -> _Command:
+    def _take_command(self, command: Command) -> None:
+        age = max(self._now() - command.stamp, 0.0)
+        refusal = _find_refusal(command, age)
+        with self._lock:
+            if refusal is not None and self._refusal is None:
+                log.warning("a command stops the robot", extra={"fields": {"why": refusal.reason}})
+            self._refusal = refusal
+            self._wanted = command
+            self._expires_at = -inf if refusal else time.monotonic() + COMMAND_TIMEOUT_S - age
+        try:
+            self.check()
+        except RuntimeError as error:
+            log.error("cannot publish a guarded command", extra={"fields": {"why": str(error)}})
+
+    def _filter(self, wanted: Velocity) -> Velocity:
         estimate = self._newest.get()
         if not all(map(isfinite, wanted)):
             self._guard.filter(estimate, inf, 0.0)
-            return _Command()
+            return _STOP
         if self._moves_sideways or wanted.vy:
             vx, vy = self._guard.filter_velocity(estimate, wanted.vx, wanted.vy)
-            return _Command() if self._guard.must_stop else _Command(vx, vy, wanted.vz, wanted.omega)
+            return _STOP if self._guard.must_stop else Velocity(vx, vy, wanted.vz, wanted.omega)
         v, omega = self._guard.filter(estimate, wanted.vx, wanted.omega)
-        return _Command() if self._guard.must_stop else _Command(v, 0.0, wanted.vz, omega)
+        return _STOP if self._guard.must_stop else Velocity(v, 0.0, wanted.vz, omega)
 
-    def _publish(self, command: _Command) -> None:
-        message: messages.Message = {
-            "linear": {"x": command.vx, "y": command.vy, "z": command.vz},
-            "angular": {"z": command.omega},
-        }
-        if self._type != TWIST:
-            frame = self._settings.frames.base_of(self._settings.robot)
-            message = {"header": messages.header(self._settings.now(), frame), "twist": message}
-        self._node.publish(self._output, message)
-        why = self._guard.intervention
+    def _publish(self, velocity: Velocity, why: Intervention | None) -> None:
+        """Publish a motion with the timestamp of its command, or a stop with the present one."""
+        stamp = self._now() if self._wanted is None or velocity == _STOP else self._wanted.stamp
+        self._topics.publish(velocity, stamp)
         self._node.publish(self._reason_topic, {"data": "" if why is None else f"{why.cause}: {why.reason}"})
+
+
+def _find_refusal(command: Command, age: float) -> Intervention | None:
+    if command.foreign_frame is not None:
+        frame = printable(command.foreign_frame)
+        reason = f"the command is in the frame {frame}; give it in the robot's own, or name that with --base-frame"
+    elif age > COMMAND_TIMEOUT_S:
+        reason = f"the command is {age:.1f} s old; check the network, and that the controller has the robot's clock"
+    else:
+        return None
+    return Intervention(InterventionCause.INVALID_COMMAND, reason)

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from dgorl.errors import MissingExtraError, pip_install
-from dgorl.live.ros2.rclpy_node import PUBLISHER_DEPTH, SUBSCRIPTION_DEPTH
+from dgorl.live.ros2.rclpy_node import PUBLISHER_DEPTH, SUBSCRIPTION_DEPTH, LastCommands
 
 if TYPE_CHECKING:
     import rosless
@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 CDR_HEADER = b"\x00\x01\x00\x00"
 """The header of little-endian CDR, which rosless strips from each message."""
 READ_TIMEOUT_S = 0.5
+DELIVERY_S = 0.3
+"""The time for a last stop to arrive, because rosless does not tell when it has."""
 FIRST_PROBE_S, LONGEST_PROBE_INTERVAL_S = 5.0, 60.0
 PROBE_DURATION_S = 2.0
 PUBLISHED_DEFINITIONS = {"nav2_msgs/msg/SpeedLimit": "std_msgs/Header header\nbool percentage\nfloat64 speed_limit"}
@@ -49,6 +51,7 @@ class DdsNode:
         self._advertised: dict[str, tuple[str, bool]] = {}
         self._readers: dict[str, tuple[threading.Thread, threading.Event]] = {}
         self._publishers: dict[str, rosless.Publisher] = {}
+        self._commands = LastCommands()
         self._participant = rosless.Node(domain)
         self._probe_interval = FIRST_PROBE_S
         self._next_probe = time.monotonic() + FIRST_PROBE_S
@@ -68,6 +71,10 @@ class DdsNode:
     def published_types(self, topics: Collection[str]) -> dict[str, str]:
         """Return the message type of each of these topics that has a publisher."""
         return {topic.name: topic.type_name for topic in self._topics() if topic.publishers and topic.name in topics}
+
+    def subscribed_types(self, topic: str) -> list[str]:
+        """Return the message types with which a topic has subscribers."""
+        return [each.type_name for each in self._topics() if each.subscribers and each.name == topic]
 
     def definitions(self, message_type: str) -> dict[str, str]:
         """Return nothing, because DDS transmits only the name of a type."""
@@ -93,8 +100,10 @@ class DdsNode:
             thread.start()
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
-        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        """Create or replace a reliable publisher. A latched one keeps its last message for later subscribers."""
         with self._lock, _as_runtime_error():
+            if topic in self._publishers:
+                self._publishers.pop(topic).close()
             self._publishers[topic] = self._participant.advertise(
                 topic,
                 message_type,
@@ -103,8 +112,13 @@ class DdsNode:
             )
             self._advertised[topic] = message_type, latched
 
+    def stop_at_end(self, topic: str) -> None:
+        """Declare a topic of velocity commands, whose subscribers get a stop when the node is closed."""
+        self._commands.add_topic(topic)
+
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic."""
+        self._commands.note(topic, message)
         if (publisher := self._publishers.get(topic)) is not None:
             publisher.send(message)
 
@@ -126,7 +140,7 @@ class DdsNode:
             missed = sorted(filter(is_needed, self._foreign_endpoints(probed) - known))
             if missed:
                 log.warning("discovery has missed topics; rejoining", extra={"fields": {"topics": missed[:10]}})
-                self.close()
+                self._leave()
                 self._participant = self._rosless.Node(self._domain)
                 for topic, publisher in self._advertised.items():
                     self.advertise(topic, *publisher)
@@ -134,7 +148,14 @@ class DdsNode:
                     self.subscribe(topic, *subscription)
 
     def close(self) -> None:
-        """Stop receiving and publishing."""
+        """Stop the robot, and then stop receiving and publishing."""
+        if stops := dict(self._commands.stops):
+            for topic, stop in stops.items():
+                self.publish(topic, stop)
+            time.sleep(DELIVERY_S)
+        self._leave()
+
+    def _leave(self) -> None:
         self._stop_readers(list(self._readers))
         self._publishers = {}
 

@@ -47,8 +47,17 @@ class PermitPublisher:
         if permit.margin is not None:
             self._node.publish(self._margin_topic, {"data": permit.margin})
         self._limiter.publish(permit.speed_limit, now)
-        # The monitor keeps only the last message, so an expired one stops the robot sooner than silence would.
-        header = messages.header(now if permit.may_drive else 0.0, self._settings.frames.base_of(self._settings.robot))
+        if permit.may_drive:
+            self._send(now)
+        else:
+            self.revoke()
+
+    def revoke(self) -> None:
+        """Publish an expired permit. The monitor keeps only the last one, so that stops sooner than silence would."""
+        self._send(0.0)
+
+    def _send(self, stamp: float) -> None:
+        header = messages.header(stamp, self._settings.frames.base_of(self._settings.robot))
         self._node.publish(self._topic, obstacles.cloud(header, _DISTANT_POINT))
 
     def describe(self) -> Iterator[messages.Message]:

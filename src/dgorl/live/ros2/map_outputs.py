@@ -135,6 +135,11 @@ class MapOutputs:
             if owns_transform:
                 self._publish_transform(now)
 
+    def revoke_permit(self) -> None:
+        """Stop the robot at once, because the node ends."""
+        with self._lock:
+            self._permit.revoke()
+
     def _publish_permit(self, now: float) -> None:
         if (pose := self._keeper.pose) is None:
             self._permit.publish(now, None, None)

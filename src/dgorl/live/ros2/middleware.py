@@ -35,6 +35,9 @@ class Node(Protocol):
     def published_types(self, topics: Collection[str]) -> dict[str, str]:
         """Return the message type of each of these topics that has a publisher."""
 
+    def subscribed_types(self, topic: str) -> list[str]:
+        """Return the message types with which a topic has subscribers."""
+
     def definitions(self, message_type: str) -> dict[str, str]:
         """Return the installed .msg definitions of a type and of all types in it, or nothing if there are none."""
 
@@ -48,7 +51,10 @@ class Node(Protocol):
         """
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
-        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        """Create or replace a reliable publisher. A latched one keeps its last message for later subscribers."""
+
+    def stop_at_end(self, topic: str) -> None:
+        """Declare a topic of velocity commands. However the node ends, its subscribers get a stop as the last one."""
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic. Omitted fields keep their defaults."""

@@ -11,6 +11,7 @@ from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
 from dgorl.live.ros2.lost_peers import LostPeers
+from dgorl.live.ros2.maneuver_topic import ManeuverTopic
 from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.map_peers import place_on_map
 from dgorl.live.ros2.map_pose import find_world_pose
@@ -33,7 +34,6 @@ from dgorl.sensing.lifts import Change
 ROBOT_TOPICS = {
     "status": messages.STATUS,
     "markers": messages.MARKERS,
-    "maneuver": messages.VELOCITY,
     "team_odometry": messages.ODOMETRY,
     "autopilot_odometry": messages.ODOMETRY,
     "obstacles": obstacles.CLOUD,
@@ -57,6 +57,7 @@ class Outputs:
         self.team_transform = TeamTransform(settings, node, inputs)
         for name, message_type in ROBOT_TOPICS.items():
             node.advertise(self.prefix + name, message_type)
+        self.maneuver = ManeuverTopic(settings, node, self.prefix + "maneuver", self._frame)
         for peer in settings.peers:
             self._add_peer(peer)
         if settings.tf or settings.team_tf:
@@ -100,6 +101,12 @@ class Outputs:
         if not self._is_provisional(prediction.team_pose):
             self._publish_team_odometry(prediction)
 
+    def close(self) -> None:
+        """End the robot's maneuver and its permit."""
+        self.maneuver.publish(self._settings.now(), None)
+        if self.map_outputs is not None:
+            self.map_outputs.revoke_permit()
+
     def _note_kidnapping(self, change: Change) -> None:
         if not change.is_carried:
             self.lost_peers.clear()  # Their places were relative to where this robot stood.
@@ -118,14 +125,7 @@ class Outputs:
         return message
 
     def _publish_maneuver(self, line: Report | Prediction) -> None:
-        """Publish the motion that is suggested to this robot to help localization.
-
-        The topic is silent if there is none, so that a velocity multiplexer can switch back to another input.
-        """
-        if (move := line.maneuvers.get(self._settings.robot)) is not None:
-            self._node.publish(
-                self.prefix + "maneuver", messages.maneuver(messages.header(line.stamp, self._frame), move)
-            )
+        self.maneuver.publish(line.stamp, line.maneuvers.get(self._settings.robot))
 
     def _publish_team_pose(self, report: Report) -> None:
         """Publish the robot's pose in the team frame, and the transform to ``odom`` that puts its body there."""

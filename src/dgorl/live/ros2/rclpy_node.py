@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import queue
 import re
+import signal
 import sys
 import threading
 from array import array
@@ -22,10 +23,31 @@ from typing import Any
 SUBSCRIPTION_DEPTH = 500
 PUBLISHER_DEPTH = 10
 CALL_TIMEOUT_S = 30.0
+DELIVERY_TIMEOUT_S = 1.0
+"""The longest wait until the subscribers have acknowledged a last stop."""
 
 FIELD_TYPE = re.compile(r"(?P<sequence>sequence<)?(?P<base>[\w/]+)[^\[]*(?P<array>\[\d+\])?")
 """Matches rclpy's notation, such as ``double[36]``, ``string<10>`` or ``sequence<std_msgs/Header, 5>``."""
 MSG_NAMES = {"boolean": "bool", "octet": "byte", "float": "float32", "double": "float64"}
+
+
+class LastCommands:
+    """Remembers which topics carry velocity commands, and the stop that each needs. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._topics: set[str] = set()
+        self.stops: dict[str, dict[str, Any]] = {}
+        """By topic, the last command without its velocity."""
+
+    def add_topic(self, topic: str) -> None:
+        """Declare a topic of commands, which may have changed its type."""
+        self._topics.add(topic)
+        self.stops.pop(topic, None)
+
+    def note(self, topic: str, message: Mapping[str, Any]) -> None:
+        """Note a message that is published on any topic."""
+        if topic in self._topics:
+            self.stops[topic] = {"header": message["header"]} if "header" in message else {}
 
 
 class RclpyNode:
@@ -42,6 +64,7 @@ class RclpyNode:
             self._executor = SingleThreadedExecutor(context=self._context)
         self._subscriptions: dict[str, Any] = {}
         self._publishers: dict[str, Any] = {}
+        self._commands = LastCommands()
         self._tasks: queue.SimpleQueue[tuple[Callable[[], None], Future[None]]] = queue.SimpleQueue()
         self._has_tasks = self._node.create_guard_condition(self._run_tasks)
         self._executor.add_node(self._node)
@@ -75,6 +98,11 @@ class RclpyNode:
         """Return the message type of each of these topics that has a publisher."""
         with _as_runtime_error():
             return {topic: p.topic_type for topic in topics for p in self._node.get_publishers_info_by_topic(topic)}
+
+    def subscribed_types(self, topic: str) -> list[str]:
+        """Return the message types with which a topic has subscribers."""
+        with _as_runtime_error():
+            return sorted({each.topic_type for each in self._node.get_subscriptions_info_by_topic(topic)})
 
     def definitions(self, message_type: str) -> dict[str, str]:
         """Return the installed .msg definitions of a type and of all types in it, or nothing if there are none."""
@@ -113,23 +141,25 @@ class RclpyNode:
             message_class = _message_class(message_type)
             self._subscriptions[topic] = self._node.create_subscription(message_class, topic, receive, qos, raw=True)
 
-        # A subscription must not be destroyed while the executor waits on it.
-        done: Future[None] = Future()
-        self._tasks.put((replace, done))
-        with _as_runtime_error():
-            self._has_tasks.trigger()
-            done.result(CALL_TIMEOUT_S)
+        self._run_in_executor(replace)
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
-        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        """Create or replace a reliable publisher. A latched one keeps its last message for later subscribers."""
         from rclpy.qos import DurabilityPolicy, QoSProfile
 
         qos = QoSProfile(depth=1, durability=DurabilityPolicy.TRANSIENT_LOCAL) if latched else PUBLISHER_DEPTH
         with _as_runtime_error():
+            if topic in self._publishers:
+                self._node.destroy_publisher(self._publishers.pop(topic))
             self._publishers[topic] = self._node.create_publisher(_message_class(message_type), topic, qos)
+
+    def stop_at_end(self, topic: str) -> None:
+        """Declare a topic of velocity commands, whose subscribers get a stop when the node is closed."""
+        self._commands.add_topic(topic)
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values on an advertised topic."""
+        self._commands.note(topic, message)
         with _as_runtime_error():
             publisher = self._publishers[topic]
             publisher.publish(_fill(publisher.msg_type(), message))
@@ -149,13 +179,28 @@ class RclpyNode:
         """Do nothing, because ROS's own middleware needs no help with discovery."""
 
     def close(self) -> None:
-        """Leave the ROS domain."""
+        """Stop the robot, and leave the ROS domain."""
+        from rclpy.duration import Duration
+
+        stops = dict(self._commands.stops)
+        for topic, stop in stops.items():
+            self.publish(topic, stop)
+        for topic in stops:
+            self._publishers[topic].wait_for_all_acked(Duration(seconds=DELIVERY_TIMEOUT_S))
         self._is_closed = True
         self._has_tasks.trigger()
         self._thread.join(CALL_TIMEOUT_S)
         self._executor.shutdown()
         self._node.destroy_node()
         self._context.try_shutdown()
+
+    def _run_in_executor(self, task: Callable[[], None]) -> None:
+        """Run a task between two waits of the executor, during which a subscription must not be destroyed."""
+        done: Future[None] = Future()
+        self._tasks.put((task, done))
+        with _as_runtime_error():
+            self._has_tasks.trigger()
+            done.result(CALL_TIMEOUT_S)
 
     def _spin(self) -> None:
         while not self._is_closed:
@@ -211,39 +256,48 @@ def _fill(message: Any, values: Mapping[str, Any]) -> Any:
 
 
 def serve(connection: Connection) -> None:
-    """Execute the calls of a ``relay.RelayNode`` until it disconnects.
+    """Execute the calls of a ``relay.RelayNode`` until it disconnects, and then stop the robot.
 
     A request is a method name and its arguments. Everything sent back is a kind (result, error or the name of a
     subscribed topic or a service) and a value.
     """
-    lock, node = threading.Lock(), None
+    lock = threading.Lock()
+    node: RclpyNode | None = None
 
     def send(kind: str, value: Any) -> None:
         with lock, suppress(OSError):
             connection.send((kind, value))
 
-    with suppress(EOFError, OSError):
-        while True:
-            method, arguments = connection.recv()
-            try:
-                result = None
-                if node is None:
-                    node = RclpyNode(*arguments)
-                elif method == "subscribe":
-                    topic, message_type, latched, reliable = arguments
-                    node.subscribe(topic, message_type, partial(send, topic), latched, reliable)
-                elif method == "serve":
-                    node.serve(arguments[0], partial(send, arguments[0]))
-                else:
-                    result = getattr(node, method)(*arguments)
-                send("result", result)
-            except ImportError as error:
-                send("error", f"{sys.executable} cannot import rclpy ({error}). Source ROS 2's setup.bash first.")
-            except RuntimeError as error:
-                send("error", str(error))
-    if node is not None:
-        node.close()
+    def answer(method: str, arguments: Sequence[Any]) -> Any:
+        nonlocal node
+        if node is None:
+            node = RclpyNode(*arguments)
+        elif method == "subscribe":
+            topic, message_type, latched, reliable = arguments
+            node.subscribe(topic, message_type, partial(send, topic), latched, reliable)
+        elif method == "serve":
+            node.serve(arguments[0], partial(send, arguments[0]))
+        else:
+            return getattr(node, method)(*arguments)
+        return None
+
+    try:
+        with suppress(EOFError, OSError):
+            while True:
+                request = connection.recv()
+                try:
+                    send("result", answer(*request))
+                except ImportError as error:
+                    send("error", f"{sys.executable} cannot import rclpy ({error}). Source ROS 2's setup.bash first.")
+                except RuntimeError as error:
+                    send("error", str(error))
+    finally:
+        if node is not None:
+            node.close()
 
 
 if __name__ == "__main__":
+    # A service manager signals both processes. This one must outlive the other, whose end closes the connection.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
+        signal.signal(number, signal.SIG_IGN)
     serve(Connection(int(sys.argv[1])))

@@ -8,8 +8,9 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from multiprocessing.connection import Connection
 from typing import Any
 
@@ -18,6 +19,8 @@ from dgorl.live.ros2 import rclpy_node
 from dgorl.live.ros2.backlog import Backlog
 
 EXIT_TIMEOUT_S = 5.0
+RESCUE_STOPS, RESCUE_PERIOD_S = 60, 0.05
+"""The child that replaces a failed one sends so many stops, one per period."""
 ENDED = "the relay process has ended unexpectedly; its error output is above"
 
 log = logging.getLogger("dgorl.ros2")
@@ -26,13 +29,17 @@ log = logging.getLogger("dgorl.ros2")
 class RelayNode:
     """Forwards the methods of ``middleware.Node`` to an ``RclpyNode`` that runs in the interpreter ``python``.
 
-    The two processes share a private socket pair, and the child exits when this process does. If the child fails,
-    this process is asked to terminate, and :meth:`close` raises DgorlError.
+    The two processes share a private socket pair. However this process ends, the child stops the robot and exits. If
+    the child fails, another one stops the robot, this process is asked to terminate, and :meth:`close` raises
+    DgorlError.
 
     Callbacks have their own thread, because one that publishes waits for a reply, which the receiving thread must read.
     """
 
     def __init__(self, python: str, *node_arguments: Any) -> None:
+        self._arguments = python, *node_arguments
+        self._commands = rclpy_node.LastCommands()
+        self._types: dict[str, str] = {}
         self._socket, theirs = socket.socketpair()
         command = [python, rclpy_node.__file__, str(theirs.fileno())]
         try:
@@ -81,6 +88,10 @@ class RelayNode:
         """Return the message type of each of these topics that has a publisher."""
         return dict(self._call("published_types", list(topics)))
 
+    def subscribed_types(self, topic: str) -> list[str]:
+        """Return the message types with which a topic has subscribers."""
+        return list(self._call("subscribed_types", topic))
+
     def definitions(self, message_type: str) -> dict[str, str]:
         """Return the installed .msg definitions of a type."""
         return dict(self._call("definitions", message_type))
@@ -93,11 +104,18 @@ class RelayNode:
         self._call("subscribe", topic, message_type, latched, reliable)
 
     def advertise(self, topic: str, message_type: str, latched: bool = False) -> None:
-        """Create a reliable publisher. A latched one keeps its last message for later subscribers."""
+        """Create or replace a reliable publisher. A latched one keeps its last message for later subscribers."""
         self._call("advertise", topic, message_type, latched)
+        self._types[topic] = message_type
+
+    def stop_at_end(self, topic: str) -> None:
+        """Declare a topic of velocity commands, whose subscribers get a stop when either process ends."""
+        self._commands.add_topic(topic)
+        self._call("stop_at_end", topic)
 
     def publish(self, topic: str, message: Mapping[str, Any]) -> None:
         """Publish nested field values, which must all be of built-in types."""
+        self._commands.note(topic, message)
         self._call("publish", topic, message)
 
     def serve(self, service: str, callback: Callable[[bytes], None]) -> None:
@@ -132,6 +150,8 @@ class RelayNode:
             except OSError as error:
                 raise RuntimeError(ENDED) from error
             kind, value = self._replies.get()
+            if value == ENDED:
+                self._replies.put((kind, value))  # Every later call gets this answer too.
         if kind == "error":
             raise RuntimeError(value)
         return value
@@ -149,6 +169,23 @@ class RelayNode:
         if self._is_running:
             self._has_failed = True
             os.kill(os.getpid(), signal.SIGTERM)
+            self._stop_by_another_child()
+
+    def _stop_by_another_child(self) -> None:
+        if not (stops := dict(self._commands.stops)):
+            return
+        try:
+            with closing(RelayNode(*self._arguments)) as node:
+                for topic in stops:
+                    node.advertise(topic, self._types[topic])
+                    node._call("stop_at_end", topic)
+                # A base with a best-effort subscription misses what is sent before it has discovered the publisher.
+                for _ in range(RESCUE_STOPS):
+                    for topic, stop in stops.items():
+                        node._call("publish", topic, stop)
+                    time.sleep(RESCUE_PERIOD_S)
+        except (DgorlError, RuntimeError) as error:
+            log.critical("the robot could not be stopped", extra={"fields": {"why": str(error)}})
 
     def _dispatch(self) -> None:
         with suppress(queue.ShutDown):

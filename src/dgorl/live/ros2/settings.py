@@ -56,6 +56,7 @@ class GuardSettings:
     input: str
     output: str
     is_stamped: bool = False
+    """Whether both topics are taken to be stamped until their other ends have been discovered."""
     deceleration: float = 1.0
     moves_sideways: bool = False
 
@@ -106,6 +107,8 @@ class BridgeSettings:
     has_odometry_heights: bool | None = None
     """Whether the z of the robot's odometry is its height. With None, it is if it shows a flight."""
     speed_limit_topic: str = NAV2_SPEED_LIMIT_TOPIC
+    speed_limit_file: Path | None = None
+    """Where the speed limits are kept across a restart."""
     guard: GuardSettings | None = None
 
     @property

@@ -1,12 +1,17 @@
 """Gives Nav2's controller the permit's speed limit, without ever lifting that of a speed zone.
 
 The controller obeys only the last message, and Nav2's speed filter publishes only when the zone changes. So the node
-listens to the other limits, and publishes the lower one.
+listens to the other limits, and publishes the lower one. A file keeps them across a restart.
 """
 
 import logging
+from pathlib import Path
 from typing import NamedTuple
 
+import msgspec
+
+from dgorl.errors import DgorlError
+from dgorl.io.output_files import atomic_file
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.dds_node import PUBLISHED_DEFINITIONS
 from dgorl.live.ros2.decoding import UndecodableMessage, decode, store_of
@@ -34,6 +39,13 @@ class Limit(NamedTuple):
     is_percentage: bool = False
 
 
+class _Memory(NamedTuple):
+    """The last limit of others, and the last one of this node. Without any, the node has nothing to lift."""
+
+    other: Limit = Limit()
+    published: Limit = Limit()
+
+
 class SpeedLimiter:
     """Publishes the speed limit if it ``is_available``, which needs Nav2's messages. Calls must not overlap."""
 
@@ -42,8 +54,9 @@ class SpeedLimiter:
         self._topic = resolve(settings.speed_limit_topic, settings.namespace)
         self._top_speed = settings.motion.maximum_speed
         self._types = store_of(DEFINITIONS)
-        self._other = Limit()
-        self._published: Limit | None = None
+        self._path = settings.speed_limit_file
+        self._stored = _Memory() if self._path is None else _read_memory(self._path)
+        self._other, self._published = self._stored
         self.is_available = False
         others = resolve(NAV2_SPEED_LIMIT_TOPIC, settings.namespace)
         try:
@@ -63,6 +76,17 @@ class SpeedLimiter:
             message = {"header": header, "percentage": limit.is_percentage, "speed_limit": limit.value}
             self._node.publish(self._topic, message)
             self._published = limit
+        self._store(_Memory(self._other, self._published))
+
+    def _store(self, memory: _Memory) -> None:
+        if self._path is None or memory == self._stored:
+            return
+        self._stored = memory
+        try:
+            with atomic_file(self._path) as new:
+                new.write_bytes(msgspec.json.encode(memory))
+        except (DgorlError, OSError) as error:
+            log.warning("the speed limit will not outlast a restart", extra={"fields": {"why": str(error)}})
 
     def _find_lower(self, speed: float) -> Limit:
         """Return a limit that exceeds neither a speed in m/s nor the other limit."""
@@ -82,3 +106,13 @@ class SpeedLimiter:
         if message.header.frame_id != OWN_FRAME:
             is_limit = message.speed_limit > 0
             self._other = Limit(float(message.speed_limit), bool(message.percentage)) if is_limit else Limit()
+
+
+def _read_memory(path: Path) -> _Memory:
+    try:
+        memory = msgspec.json.decode(path.read_bytes(), type=_Memory)
+    except OSError, msgspec.MsgspecError:
+        return _Memory()
+    if memory.other != Limit():
+        log.info("the last speed limit of others still applies", extra={"fields": memory.other._asdict()})
+    return memory

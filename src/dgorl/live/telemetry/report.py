@@ -236,8 +236,10 @@ class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
     world_verdict: Verdict | None = None
     """Whether the robot may drive on its world pose. It is null without a world frame."""
     permit: Permit | None = None
-    """Whether the robot may drive, and how fast. It is null for a tag or the gateway, and up to release 0.12.0."""
+    """Whether the robot may drive, and how fast. It is null for a tag or the gateway."""
     fresh: dict[str, Fresh] = {}
+    clock_behind: float | msgspec.UnsetType = msgspec.UNSET
+    """The seconds by which the robot's clock is behind the system clock. It is omitted if the two agree."""
 
     @property
     def updated(self) -> float:
@@ -269,6 +271,8 @@ class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"
     permit: Permit | None = None
     """The permit of the latest estimate, or a stop if that has ended."""
     fresh: dict[str, Fresh] = {}
+    clock_behind: float | msgspec.UnsetType = msgspec.UNSET
+    """The seconds by which the robot's clock is behind the system clock. It is omitted if the two agree."""
 
     def line(self) -> bytes:
         """Return the JSON line without a line break."""

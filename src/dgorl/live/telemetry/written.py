@@ -23,6 +23,7 @@ from dgorl.estimate import (
 )
 from dgorl.live.telemetry.report import Fresh, Move, OwnPose, Peer, Sensors, Verdict, estimates_of
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed
 from dgorl.sensing.faults import SensorFault
 
 
@@ -39,7 +40,7 @@ class _Written(msgspec.Struct, frozen=True):
     robot: str
     stamp: float
     peers: dict[str, Peer]
-    type: Literal["estimate", "prediction"] = "estimate"
+    type: Literal["estimate", "prediction"] | None = None
     frame: str | msgspec.UnsetType = msgspec.UNSET
     rejected: dict[str, int] = {}
     clocks: dict[str, _Clock] = {}
@@ -53,11 +54,14 @@ class _Written(msgspec.Struct, frozen=True):
     faults: tuple[SensorFault, ...] = ()
     world_position: Peer | None = None
     world_verdict: Verdict | None = None
-    fresh: dict[str, Fresh] = {}
-    permit: Permit | None = None
+    fresh: dict[str, Fresh] | None = None
+    permit: Permit | msgspec.UnsetType | None = msgspec.UNSET
     delay: float = 0.0
     lateness: float = 0.0
+    clock_behind: float = 0.0
 
+
+OLDER_AGENT = "the agent is older than 0.13.0, so its lines lack what the guard needs; upgrade it"
 
 _decoder = msgspec.json.Decoder(_Written)
 
@@ -67,11 +71,24 @@ def read_estimate(line: str | bytes | Mapping[str, Any]) -> Estimate:
 
     Its ``age`` is that at which the agent wrote it, and its ``graph`` has no edges. Raises DgorlError for other input.
     """
+    return _to_estimate(_decode(line))
+
+
+def read_line_at(line: bytes, now: float) -> Estimate:
+    """Return the estimate in a line, with its age at ``now`` seconds on the system clock."""
+    written = _decode(line)
+    estimate = _to_estimate(written)
+    return changed(estimate, age=max(estimate.age, now - written.clock_behind - written.stamp))
+
+
+def _decode(line: str | bytes | Mapping[str, Any]) -> _Written:
     try:
         written = _decoder.decode(line) if isinstance(line, str | bytes) else msgspec.convert(line, _Written)
     except (msgspec.MsgspecError, UnicodeError) as error:
         raise DgorlError(f"this is no estimate: {error}; pass a line whose type is estimate or prediction") from error
-    return _to_estimate(written)
+    if written.type is not None and (written.fresh is None or written.permit is msgspec.UNSET):
+        raise DgorlError(OLDER_AGENT)
+    return written
 
 
 def _to_estimate(written: _Written) -> Estimate:
@@ -96,8 +113,10 @@ def _to_estimate(written: _Written) -> Estimate:
         faults=written.faults,
         world_position=None if position is None else estimates_of({WORLD: position})[WORLD],
         world_verdict=None if written.world_verdict is None else _to_verdict(written.world_verdict),
-        fresh={name: FreshData(f.ranges, f.lever_arm, f.twist, f.twist_age) for name, f in written.fresh.items()},
-        permit=written.permit,
+        fresh={
+            name: FreshData(f.ranges, f.lever_arm, f.twist, f.twist_age) for name, f in (written.fresh or {}).items()
+        },
+        permit=written.permit or None,
         age=written.delay + written.lateness,
     )
 

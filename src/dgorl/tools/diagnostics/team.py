@@ -188,10 +188,7 @@ def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
 def _describe_mismatch(heard: Heard, robot: str) -> Finding:
     if heard.team.transport.encrypt:
         what = f"{robot} cannot connect, because it does not encrypt its links"
-        advice = (
-            f"upgrade dgorl on {robot} if it has 0.12.0 or older, and remove any `encrypt: false` there; "
-            f"until then, the other machines need {WITHOUT_ENCRYPTION}"
-        )
+        advice = f"remove {WITHOUT_ENCRYPTION} on {robot}, or upgrade dgorl there if it is older than 0.13.0"
         return problem(AREA, what, advice)
     what = f"{robot} cannot connect, because it encrypts its links and {heard.team.path} has `encrypt: false`"
     return problem(AREA, what, "give all machines the same `transport.encrypt`, and reload their agents")

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from dgorl import ClosedLoop, Configuration, Hub, MeasurementError, Status, se2
+from dgorl import ClosedLoop, Configuration, Guard, Hub, MeasurementError, Status, se2
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.simulation.rehearsal import Rehearsal
@@ -45,9 +45,21 @@ def test_a_reboot_begins_a_new_epoch_and_a_late_line_does_not() -> None:
         ("r1", b"\xff{", "not read"),
         ("r1", b'{"type":"range","peer":"r2","range":1}', "has no time"),
         ("r1", b'{"type":"range","stamp":1,"peer":"r7","range":1}', "r7"),
-        ("r1", b'{"type":"carried","stamp":1}', "needs an agent"),
+        ("r1", b'{"type":"odometry_pose","stamp":1,"x":0,"y":0,"theta":0}', "needs an agent"),
     ],
 )
 def test_an_unusable_line_is_refused(robot: str, line: bytes, error: str) -> None:
     with pytest.raises(MeasurementError, match=error):
         Hub(["r1", "r2"]).add_line(robot, line, 5.0)
+
+
+def test_a_carried_robot_stands_until_it_is_put_down() -> None:
+    hub, guard, speeds = Hub(["r1"]), Guard(), {}
+    for k in range(1, 121):
+        now = k / 10
+        hub.add_line("r1", ODOMETRY % (now - 0.1, now), now)
+        if k in (50, 70):
+            hub.add_line("r1", b'{"type":"%s","stamp":%f}' % (b"carried" if k == 50 else b"moved", now), now)
+        speeds[k], _ = guard.filter(hub.estimates(now)["r1"], 0.3, 0.0)
+    assert (speeds[49], speeds[120]) == (0.3, 0.3)
+    assert not any(speeds[k] for k in range(50, 70))

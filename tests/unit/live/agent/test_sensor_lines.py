@@ -102,7 +102,7 @@ def test_a_position_is_a_range_and_a_bearing() -> None:
         ({"type": "odometry", "start": 1e300, "end": 1e301, "v": 0, "omega": 0}, "within"),
         ({"type": "moved", "stamp": 1e300}, "time in seconds"),
         ({"type": "moved", "stamp": 11.5}, r"10\.5 s ahead of this robot's clock"),
-        ({"type": "moved", "stamp": -179.5}, r"180\.5 s behind this robot's clock"),
+        ({"type": "height", "stamp": -179.5, "z": 1}, r"180\.5 s behind this robot's clock"),
         pytest.param(b'{"type": "moved", "stamp": 0.5' + b" " * LONGEST_LINE + b"}", "bytes in one line", id="long"),
     ],
 )

@@ -17,7 +17,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from dgorl import ClosedLoop
+from dgorl import ClosedLoop, read_estimate
 from dgorl.cli.commands import ros2
 from dgorl.cli.main import main
 from dgorl.errors import DgorlError
@@ -87,7 +87,8 @@ def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None
         running.estimate(replace(report({"r2": TRACKED}), maneuvers={"r2": moves["r2"]}).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/status"])
         running.estimate(replace(report({"r2": TRACKED}), maneuvers=moves).line())
-    (command,) = node.published["/dgorl/r1/maneuver"]
+    command, stop = node.published["/dgorl/r1/maneuver"]
+    assert stop["twist"] == {"linear": {"x": 0.0}, "angular": {"z": 0.0}}
     assert command["twist"] == {"linear": {"x": 0.5}, "angular": {"z": -0.3}}
     entries = node.published["/dgorl/r1/status"][1]["status"]
     values = [{pair["key"]: pair["value"] for pair in entry["values"]} for entry in entries]
@@ -102,7 +103,32 @@ def test_a_maneuver_that_expired_in_a_backlog_is_not_published(tmp_path: Path) -
         running.prediction(Prediction("r1", 12.25, {"r2": TRACKED}, maneuvers=moves).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/r2/predicted_pose"])
         running.estimate(replace(report({}), stamp=13.0, maneuvers=moves).line())
-    assert [each["header"]["stamp"]["sec"] for each in node.published["/dgorl/r1/maneuver"]] == [13]
+    sent = [
+        (each["header"]["stamp"]["sec"], each["twist"]["linear"]["x"]) for each in node.published["/dgorl/r1/maneuver"]
+    ]
+    assert sent == [(13, 0.5), (13, 0.0)]
+
+
+def test_a_maneuver_ends_with_a_stop_when_the_agent_is_lost(tmp_path: Path) -> None:
+    node, clock = FakeNode({}), [12.1]
+    settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: clock[0])
+    with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
+        running.estimate(replace(report({}), maneuvers={"r1": Move(0.5, -0.3, 1.0)}).line())
+        sent = node.published["/dgorl/r1/maneuver"]
+        Inbox().until(lambda _: sent)
+        clock[0] = 13.0
+        Inbox().until(lambda _: len(sent) == 2)
+    assert [each["twist"]["linear"]["x"] for each in sent] == [0.5, 0.0]
+
+
+@pytest.mark.parametrize("missing", ["fresh", "permit"])
+def test_the_line_of_an_older_agent_is_refused(tmp_path: Path, missing: str) -> None:
+    line = json.dumps({key: each for key, each in json.loads(report({}).line()).items() if key != missing}).encode()
+    settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
+    with closing(bridge.Bridge(settings, FakeNode({}), pytest.fail, subscribe_early=False)) as running:
+        for read in (read_estimate, running.estimate):
+            with pytest.raises(DgorlError, match=r"older than 0\.13\.0"):
+                read(line)
 
 
 def test_a_lost_peer_stays_an_obstacle_until_the_user_clears_it(tmp_path: Path) -> None:

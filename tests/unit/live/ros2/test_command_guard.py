@@ -1,19 +1,26 @@
 """The node passes the commands of one topic through the guard."""
 
 import json
+import time
 from contextlib import closing
+from dataclasses import replace
 from math import nan
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from dgorl import ConfigurationError
+from dgorl import ConfigurationError, Guard
 from dgorl.live.ros2 import command_guard
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.command_guard import CommandGuard
+from dgorl.live.ros2.command_topics import TWIST
+from tests.support.bags.recorder import message
 from tests.support.ros2.fake_node import TYPES, FakeNode
 from tests.unit.guard.test_guard import estimate_of, tracked
-from tests.unit.live.ros2.test_localizer import settings_of
+from tests.unit.live.ros2.test_localizer import seconds, settings_of
+
+STAMPED = "geometry_msgs/msg/TwistStamped"
 
 
 def twist(vx: float, vy: float = 0.0, vz: float = 0.0, omega: float = 0.0) -> object:
@@ -30,10 +37,21 @@ def last(node: FakeNode) -> tuple[float, ...]:
     return *sent["linear"].values(), sent["angular"]["z"]
 
 
+def guard_on(node: FakeNode, folder: Path, now: float = 0.0, **options: object) -> CommandGuard:
+    settings = replace(settings_of(folder, guard="wanted", **options), now=lambda: now)
+    return CommandGuard(settings, settings.guard, node, "/why")
+
+
+def stamped(stamp: float, frame: str = "") -> object:
+    return message(
+        TYPES, STAMPED, {"header.stamp": round(stamp * 1e9), "header.frame_id": frame, "twist.linear.x": 0.5}
+    )
+
+
 @pytest.fixture
 def guarded(tmp_path: Path) -> tuple[FakeNode, CommandGuard]:
-    settings, node = settings_of(tmp_path, guard="wanted"), FakeNode({})
-    return node, CommandGuard(settings, settings.guard, node, "/why")
+    node = FakeNode({})
+    return node, guard_on(node, tmp_path)
 
 
 def test_a_command_passes_until_a_peer_is_in_the_way(guarded) -> None:
@@ -64,10 +82,80 @@ def test_a_command_that_is_not_repeated_ends_with_one_stop(guarded, monkeypatch)
     node, guard = guarded
     guard.take_update(line(0.0, 9.0))
     node.deliver("/wanted", twist(0.5))
-    monkeypatch.setattr(command_guard, "COMMAND_TIMEOUT_S", -1.0)
+    later = time.monotonic() + command_guard.COMMAND_TIMEOUT_S + 0.01
+    monkeypatch.setattr(command_guard, "time", SimpleNamespace(monotonic=lambda: later))
     for _ in range(3):
         guard.check()
     assert [sent["linear"]["x"] for sent in node.published["/cmd_vel"]] == [0.5, 0.0]
+
+
+def test_the_last_command_is_a_stop_even_if_the_controller_goes_on(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/wanted", twist(0.5))
+    guard.close()
+    node.deliver("/wanted", twist(0.5))
+    guard.check()
+    assert [sent["linear"]["x"] for sent in node.published["/cmd_vel"]] == [0.5, 0.0]
+    assert node.commands == {"/cmd_vel"}
+
+
+def test_a_failure_of_the_guard_is_a_stop(guarded, monkeypatch) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/wanted", twist(0.5))
+    monkeypatch.setattr(Guard, "filter", lambda *_: 1 / 0)
+    guard.check()
+    assert last(node) == (0, 0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("stamp", "frame", "sent_stamp", "why"),
+    [
+        (99.75, "r1/base_link", 99.75, ""),
+        (0.0, "", 100.0, ""),
+        (130.0, "base_footprint", 130.0, ""),
+        (99.25, "base_link", None, "0.8 s old"),
+        (100.0, "odom", None, "in the frame odom"),
+        (100.0, "r2/base_link", None, "in the frame r2/base_link"),
+    ],
+)
+def test_a_command_keeps_its_time_and_its_frame(tmp_path: Path, stamp, frame, sent_stamp, why) -> None:
+    node = FakeNode({"/wanted": STAMPED})
+    guard = guard_on(node, tmp_path, now=100.0)
+    guard.take_update(line(100.0, 9.0))
+    node.deliver("/wanted", stamped(100.0))
+    node.deliver("/wanted", stamped(stamp, frame))
+    guard.check()
+    sent = node.published["/cmd_vel"][-1]
+    assert (sent["twist"]["linear"]["x"], seconds(sent)) == ((0.5, sent_stamp) if sent_stamp else (0.0, 100.0))
+    assert why in node.published["/why"][-1]["data"]
+
+
+@pytest.mark.parametrize("controller", [TWIST, STAMPED])
+@pytest.mark.parametrize("base", [TWIST, STAMPED])
+def test_each_topic_gets_the_type_of_its_other_end(tmp_path: Path, controller: str, base: str) -> None:
+    node = FakeNode({})
+    guard = guard_on(node, tmp_path)
+    node.publishers = {"/wanted": controller}
+    node.subscribers = {"/cmd_vel": [base]}
+    guard.discover()
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/wanted", twist(0.5) if controller == TWIST else stamped(0.0))
+    sent = node.published["/cmd_vel"][-1]
+    assert node.advertised["/cmd_vel"] == base
+    assert (sent if base == TWIST else sent["twist"])["linear"]["x"] == 0.5
+
+
+def test_an_estimate_that_has_waited_is_old_when_it_arrives(tmp_path: Path) -> None:
+    node = FakeNode({})
+    guard = guard_on(node, tmp_path, now=103.0)
+    guard.take_update(line(100.0, 9.0))
+    node.deliver("/wanted", twist(0.5))
+    assert last(node) == (0, 0, 0, 0)
+    guard.take_update(json.dumps(json.loads(line(100.5, 9.0)) | {"clock_behind": 2.5}).encode())
+    guard.check()
+    assert last(node)[0] == 0.5
 
 
 def test_the_bridge_offers_the_topics(tmp_path: Path) -> None:

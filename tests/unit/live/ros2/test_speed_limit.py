@@ -70,7 +70,7 @@ def test_the_user_may_ask_for_a_stop_or_only_for_the_margin(tmp_path: Path, resp
     stand_at(robot, 6.0)
     assert robot.node.published["/dgorl/r1/margin"][-1]["data"] == pytest.approx(2.0)
     assert verdict(robot) == reason
-    assert [each["speed_limit"] for each in robot.node.published["/speed_limit"]] == [NO_LIMIT]
+    assert not robot.node.published["/speed_limit"]  # Even "no limit" would lift that of somebody else.
     stand_at(robot, 9.0)
     assert verdict(robot) == "none"
 
@@ -106,6 +106,27 @@ def test_a_speed_zone_outlasts_the_nodes_limit(
     assert [limit_at(x) for x in (3.0, 6.0, 9.0)] == [zone, (in_door, zone[1]), zone]
     send(NO_LIMIT, False)
     assert [limit_at(x) for x in (6.0, 9.0)] == [(0.15, False), (NO_LIMIT, False)]
+
+
+@pytest.mark.parametrize("zone", [0.3, 0.1, NO_LIMIT])
+def test_a_restarted_node_lifts_its_own_limit_and_no_other(tmp_path: Path, zone: float) -> None:
+    robot, types = Robot(settings_of(tmp_path)), store_of(DEFINITIONS)
+    sent = message(types, SPEED_LIMIT, {"header.frame_id": "map", "speed_limit": zone})
+    robot.node.callbacks["/speed_limit"](bytes(types.serialize_cdr(sent, SPEED_LIMIT)))
+    stand_at(robot, 6.0)
+    restarted = Robot(settings_of(tmp_path))
+    stand_at(restarted, 9.0)
+    limits = [each["speed_limit"] for each in restarted.node.published["/speed_limit"]]
+    assert set(limits) == {min(zone or 0.15, 0.15), zone}
+    assert limits[-1] == zone
+
+
+def test_a_node_that_ends_revokes_the_permit(tmp_path: Path) -> None:
+    robot = Robot(settings_of(tmp_path))
+    stand_at(robot, 3.0)
+    robot.outputs.close()
+    before, last = (each["header"]["stamp"]["sec"] for each in robot.node.published["/dgorl/r1/drive_permit"][-2:])
+    assert before > last == 0
 
 
 def test_a_node_without_nav2s_messages_says_that_it_slows_nothing(
