@@ -24,6 +24,9 @@ _CODECS = {
 }
 """The codec for each encoding that may be detected. Latin-1 stands for Windows-1252, because any bytes fit it."""
 _SAMPLE_BYTES = 2**18
+_BLOCK_CHARACTERS = 2**16
+_BAD_BYTES = "\ud800"
+"""Stands for bytes that do not fit the encoding. No valid text has this half of a surrogate pair."""
 _DECIDING_LINES = re.compile(rb"\A[\0-\x7f]*.{0,1024}[^\n]*\n?", re.DOTALL)
 """The lines up to 1 kB after the first byte that is not ASCII. A damaged later line thus cannot change all names."""
 _CUT_END = bytes([0, *range(128, 256)])
@@ -87,11 +90,18 @@ def read_text(path: Path) -> str:
 
 def _explain_bad_bytes(path: Path, encoding: str) -> LogError:
     """Return the error for the first bytes that do not fit. The decoder only knows their place in its last chunk."""
-    with open_input(path) as file:
-        lines = file.read().decode(encoding, "replace").partition("\N{REPLACEMENT CHARACTER}")[0].split("\n")
+    line = 1
+    before = ""
+    with TextIOWrapper(open_input(path), encoding, "dgorl-mark") as text:
+        while block := text.read(_BLOCK_CHARACTERS):
+            sound, mark, _ = block.partition(_BAD_BYTES)
+            line += sound.count("\n")
+            before = (before + sound).rpartition("\n")[2][-20:]
+            if mark:
+                break
     name = encoding.removesuffix("-sig").upper()
-    what = f"the character after {lines[-1][-20:]!r} does not fit the file's encoding, {name}"
-    return LogError(path, len(lines), f"{what}; correct it, or save the file as UTF-8")
+    what = f"the character after {before!r} does not fit the file's encoding, {name}"
+    return LogError(path, line, f"{what}; correct it, or save the file as UTF-8")
 
 
 def _detect_encoding(start: bytes) -> str:
@@ -115,4 +125,10 @@ def _replace_cut_end(error: UnicodeError) -> tuple[str, int]:
     return "\N{REPLACEMENT CHARACTER}", error.end
 
 
+def _mark_bad_bytes(error: UnicodeError) -> tuple[str, int]:
+    assert isinstance(error, UnicodeDecodeError)
+    return _BAD_BYTES, error.end
+
+
 codecs.register_error("dgorl-cut-end", _replace_cut_end)
+codecs.register_error("dgorl-mark", _mark_bad_bytes)

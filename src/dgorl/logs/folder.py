@@ -161,7 +161,7 @@ class _FolderReader:
                     self._px4_tables["heights"].append(px4.heights_in(rows))
                 elif "z" in rows:
                     positions = np.column_stack([rows.numbers[name] for name in ("t", "x", "y", "z")])
-                    self._odometry_z.setdefault(robot, []).append(np.pad(positions, ((0, 0), (0, 2))))
+                    self._odometry_z.setdefault(robot, []).append(np.pad(positions, ((0, 0), (0, 3))))
                     rows = replace(rows, numbers={name: each for name, each in rows.numbers.items() if name != "z"})
                 tables.setdefault(robot, []).append(rows)
         parts: dict[str, list[tuple[Table, Sequence[Movement]]]] = {}

@@ -59,9 +59,9 @@ def read_odometry_table(path: Path, report: ReadReport, *, may_be_tum: bool, rea
         except LogError as error:  # The second form only serves as a check, so the file is usable without it.
             report.note(f"The twists are not compared with the poses: {error}.")
         else:
-            if np.array_equal(other.lines, table.lines):
+            if table.has_rows_of(other):
                 trial.withdraw_used(second_trial)
-                table = replace(table, numbers={**other.numbers, **table.numbers}, units={**other.units, **table.units})
+                table = table.joined_with(other, trial)
     if reads_z:
         table = with_z(table, path, trial, header)
     report.include(trial)

@@ -2,9 +2,8 @@
 
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 from itertools import pairwise
-from math import dist, floor, hypot, inf, isfinite
+from math import dist, floor, hypot, inf, isfinite, nan
 from pathlib import Path
 from statistics import fmean, median
 from typing import NamedTuple
@@ -55,7 +54,8 @@ _Z = Layout("z", (Column("z", "*position.z pos_z position_z tz", units=LENGTH),)
 class Position(NamedTuple):
     """The position in meters that odometry reports at ``stamp`` seconds. A coordinate that is invalid is NaN.
 
-    ``variance`` is that of x, and ``resets`` changes whenever the source has reset its z.
+    ``variance`` is that of x, and ``resets`` changes whenever the source has reset its z. ``reset_m`` is the
+    step of the latest reset, if the source states it.
     """
 
     stamp: float
@@ -64,6 +64,7 @@ class Position(NamedTuple):
     z: float
     variance: float = 0.0
     resets: float = 0.0
+    reset_m: float = nan
 
     @property
     def xyz(self) -> tuple[float, float, float]:
@@ -160,7 +161,7 @@ class HeightSampler:
         if verdict is PoseVerdict.INVALID or not isfinite(position.resets):
             return []
         if self._recent and _was_reset(self._recent, position):
-            self._shift += position.z - self._recent[-1].z
+            self._shift += _measure_reset(self._recent[-1], position)
         self._recent.append(position)
         while self._recent[0].stamp < position.stamp - _SPIKE_S:
             self._recent.popleft()
@@ -184,6 +185,12 @@ def _was_reset(recent: Sequence[Position], position: Position) -> bool:
     return position.resets != recent[-1].resets or all(dist(each.xyz, position.xyz) > least_m for each in recent)
 
 
+def _measure_reset(before: Position, after: Position) -> float:
+    """Return the step of z in meters. PX4 states that of only its latest reset, and counts resets in one byte."""
+    is_stated = (after.resets - before.resets) % 256 == 1 and isfinite(after.reset_m)
+    return after.reset_m if is_stated else after.z - before.z
+
+
 def with_z(table: Table, path: Path, report: ReadReport, default_header: Sequence[str] = ()) -> Table:
     """Return a table of poses with the column ``z`` of its file, if it has one. Raises LogError for a bad cell."""
     if "z" in table or "x" not in table:
@@ -192,10 +199,10 @@ def with_z(table: Table, path: Path, report: ReadReport, default_header: Sequenc
         other = read_table(path, [_Z], trial := ReadReport(), default_header=default_header)
     except HeaderError:
         return table
-    if not np.array_equal(other.lines, table.lines):
+    if not table.has_rows_of(other):
         return table
     report.withdraw_used(trial)
-    return replace(table, numbers={**table.numbers, "z": other.numbers["z"]})
+    return table.joined_with(other, report)
 
 
 def choose_heights(
@@ -203,7 +210,7 @@ def choose_heights(
 ) -> tuple[list[Height], list[str]]:
     """Return the heights that the odometry of a log gives, and notes. Raises LogError if its z points down.
 
-    ``rows`` holds each robot's positions (N, 6) in the order of time. The ``measured`` robots have other heights.
+    ``rows`` holds each robot's positions (N, 7) in the order of time. The ``measured`` robots have other heights.
     """
     heights = list[Height]()
     flying = []

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
-from itertools import accumulate, chain, count, islice
+from itertools import accumulate, chain, count, islice, product
 from math import nan
 from pathlib import Path
 from typing import Any
@@ -42,6 +42,9 @@ _HEADER_MARK = re.compile(r"^[ \ufeff]*(#+|%|//) *")
 _IRREGULAR = ('"', "#", "%", "//", "```", "\0")
 """Lines that contain any of these may have quoted fields, or may be comments or damaged."""
 _NUMBER_START = frozenset("0123456789+-.")
+_NUMBER_BEGINNING = re.compile(r"[+-]?\d*[.,]?(\d+([eE][+-]?)?)?")
+_DIGITS = re.compile(r"\d+")
+_TRUNCATED = "truncated last line"
 _SHORT_TEXT = np.dtype("S8")
 """Texts that fit into this type, as most robot names do, are handled as integers and never become Python objects."""
 _CHECKSUM_FACTOR = 0x2545F4914F6CDD1D
@@ -160,6 +163,20 @@ class Table:
         texts = {name: values.take(rows) for name, values in self.texts.items()}
         paths = None if self.paths is None else self.paths.take(rows)
         return replace(self, lines=self.lines[rows], numbers=numbers, texts=texts, paths=paths)
+
+    def has_rows_of(self, other: Table) -> bool:
+        """Return whether another reading of the file has found the same rows, except perhaps the last."""
+        count = max(len(self), len(other), 1) - 1
+        return np.array_equal(self.lines[:count], other.lines[:count])
+
+    def joined_with(self, other: Table, report: ReadReport) -> Table:
+        """Return the table with the further numbers of another reading, whose rows it has.
+
+        Only the reading with the last column notices that the last line is truncated. That row is left out of both.
+        """
+        table = self.without(~np.isin(self.lines, other.lines), _TRUNCATED, report)
+        other = other.take(np.isin(other.lines, table.lines))
+        return replace(table, numbers={**other.numbers, **table.numbers}, units={**other.units, **table.units})
 
     def sorted_by(self, name: str) -> Table:
         """Return the rows in the order of a numeric column. Equal rows keep their order."""
@@ -311,7 +328,28 @@ def _find_header(path: Path, head: Sequence[str], layouts: Sequence[Layout], def
         for layout in layouts:
             if is_complete(layout, matches := match_header(layout, [split_unit(name) for name in default])):
                 return _Header(0, " ", list(default), layout, matches)
-    raise _header_error(path, head, layouts, closest and closest[1])
+    raise _header_error(path, head, layouts, closest[1] if closest else _find_foreign_header(head, layouts))
+
+
+def _find_foreign_header(head: Sequence[str], layouts: Sequence[Layout]) -> _Header | None:
+    """Return the widest line that has words where the next lines have numbers, although no layout knows them."""
+    layout = next((each for each in layouts if each.short_header), None)
+    if layout is None:
+        return None
+    filled = [(number, line) for number, line in enumerate(head, start=1) if line.strip()]
+    found = []
+    for (index, (number, line)), separator in product(enumerate(filled), SEPARATORS):
+        names = _header_names(line, separator)
+        rows = (_split(below, separator) for _, below in filled[index + 1 : index + 3])  # One may hold units.
+        if any(_names_numbers(names, row) for row in rows):
+            matches = match_header(layout, [split_unit(name) for name in names])
+            found.append(_Header(number, separator, names, layout, matches))
+    return max(found, key=lambda header: len(header.names), default=None)
+
+
+def _names_numbers(names: Sequence[str], row: Sequence[str]) -> bool:
+    cells = zip(names, row, strict=True) if len(names) == len(row) else ()
+    return any(_count_numbers([cell]) > _count_numbers([name]) and not is_missing(name) for name, cell in cells)
 
 
 def _header_error(path: Path, head: Sequence[str], layouts: Sequence[Layout], closest: _Header | None) -> HeaderError:
@@ -404,7 +442,7 @@ class _Reader:
         try:
             for fields in records:
                 if self._is_at_end and self._is_truncated(fields):
-                    self._report.leave_out("truncated last line", self._path, line)
+                    self._report.leave_out(_TRUNCATED, self._path, line)
                 elif len(fields) == self._width and fields[self._key][:1].isdigit():
                     self._append(fields, line)
                 else:
@@ -416,7 +454,7 @@ class _Reader:
             if not self._is_at_end or line != first + records.line_num - 1:
                 what = f"this row cannot be split into fields ({error}); check its quotation marks"
                 raise LogError(self._path, line, what) from error
-            self._report.leave_out("truncated last line", self._path, line)
+            self._report.leave_out(_TRUNCATED, self._path, line)
         self._convert_rows()
         return records.line_num
 
@@ -484,12 +522,13 @@ class _Reader:
         column = next((column for column, at in self._positions.items() if at == position), None)
         if column is None or len(fields) > self._width:
             return False
+        above = [row[position] for row in self._rows]
         if column.type != "text":
             try:
                 self._parse(column, fields[position])
             except CellError:
-                return len(self._rows) >= _LEAST_ROWS_TO_COMPARE
-        return _is_cut_short(fields[position], [row[position] for row in self._rows])
+                return len(above) >= _LEAST_ROWS_TO_COMPARE and _begins_a_value(fields[position], above)
+        return _is_cut_short(fields[position], above)
 
     def _lacks_only_trailing(self, fields: list[str]) -> bool:
         omitted = {at for at in self._positions.values() if at >= len(fields)}
@@ -624,6 +663,15 @@ def _texts_of(cells: NDArray[Any]) -> Texts:
         return Texts.of(cells.tolist())
     distinct = np.unique(cells.view(np.int64))
     return Texts(distinct.view(_SHORT_TEXT).astype(str).tolist(), distinct.searchsorted(cells.view(np.int64)))
+
+
+def _begins_a_value(cell: str, above: Sequence[str]) -> bool:
+    """Return whether a cell begins like a number, or like a cell above it with other digits. A typo does not."""
+    start = cell.rstrip("\N{REPLACEMENT CHARACTER}\0").strip()
+    if _NUMBER_BEGINNING.fullmatch(start):
+        return True
+    shape = _DIGITS.sub("0", start)
+    return any(_DIGITS.sub("0", other.strip()).startswith(shape) for other in above)
 
 
 def _is_cut_short(cell: str, above: Sequence[str]) -> bool:

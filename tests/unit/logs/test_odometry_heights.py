@@ -225,3 +225,31 @@ def test_calibrate_keeps_the_setting_with_which_it_has_read_the_log(tmp_path, ca
     write_folder(dgorl.simulate(Scenario(robots=2, steps=60, area=8.0, sensors=("range",))), tmp_path / "log")
     calibrate.main(calibrate.Options(tmp_path / "log", config=write_config(tmp_path, ON)))
     assert yaml.safe_load(capsys.readouterr().out)["heights_from_odometry"] is True
+
+
+@pytest.mark.parametrize("header", ["t,robot,x,y,theta,z", "t,robot,x,y,z,theta"])
+def test_a_truncated_last_row_keeps_the_other_heights(tmp_path, header):
+    rows = [f"{k},r{n},{k / 10},0,1.25,1.25" for k in range(10) for n in (1, 2)]
+    (tmp_path / "log").mkdir()
+    (tmp_path / "log/odometry.csv").write_text("\n".join([header, *rows]).removesuffix(".25"))
+    (tmp_path / "log/ranges.csv").write_text("t,from,to,range\n1,r1,r2,3\n")
+    log = dgorl.open(tmp_path / "log", config=write_config(tmp_path, ON))
+    assert [z for *_, z in heights_in(log)] == [1.25] * 19
+    assert log.skipped == {"truncated last line (odometry.csv:21)": 1}
+
+
+@pytest.mark.parametrize(("counter", "lost_m"), [(0, 0.0), (1, 0.1)], ids=["one reset", "two resets"])
+def test_a_bag_keeps_the_climb_during_a_reset_whose_size_px4_states(tmp_path, counter, lost_m):
+    kind = "px4_msgs/msg/VehicleLocalPosition"
+    numbers = [f"float32 {name}" for name in ("x", "y", "z", "heading", "delta_z")]
+    counters = [f"uint8 {name}_reset_counter" for name in ("xy", "z", "heading")]
+    types = store(2, {kind: "\n".join(["uint64 timestamp", "bool xy_valid", *numbers, *counters])})
+
+    def at(robot: str, k: int) -> Recorded:
+        values = {"timestamp": (1000 + k) * 100_000, "xy_valid": True, "x": k / 10, "z": -k / 10 - 3.0 * (k >= 20)}
+        values |= {"z_reset_counter": counter if k >= 20 else 255, "delta_z": -3.0}
+        return Recorded(f"/{robot}/odom", (1000 + k) * 10**8, message(types, kind, values))
+
+    bag = write_bag(tmp_path / "bag", types, [at(robot, k) for k in range(40) for robot in ("r1", "r2")])
+    log = formats.read(bag, bag=BagOptions(write_map(tmp_path)), config=write_config(tmp_path, ON))
+    assert heights_in(log)[-1][2] == pytest.approx(3.9 - lost_m, abs=1e-4)

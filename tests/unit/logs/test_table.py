@@ -2,6 +2,7 @@
 
 import csv
 import io
+import tracemalloc
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,6 +17,7 @@ from dgorl.io.size_limits import LINE_BYTES
 from dgorl.logs.account import ReadReport
 from dgorl.logs.layouts import between_robots
 from dgorl.logs.table import Table, read_table
+from dgorl.logs.text import lines_of
 from dgorl.sensing.kinds import BY_NAME
 
 NAMES = ("t", "from", "to", "range")
@@ -171,3 +173,55 @@ def test_corrupt_and_ambiguous_tables_are_refused(text: str, message: str) -> No
     with pytest.raises(LogError) as caught:
         read(text)
     assert message in str(caught.value)
+
+
+TWENTY_ROWS = HEADER + "".join(f"{k},a,b,{k}.25\n" for k in range(20))
+
+
+@pytest.mark.parametrize("cell", ["2.5.1", "2.5.", "about 2", "x", "2.5O"])
+def test_a_typo_in_the_last_cell_is_no_truncation(cell: str) -> None:
+    with pytest.raises(LogError, match=f"ranges.csv:22: `range` value `{cell}` is not a number"):
+        read(f"{TWENTY_ROWS}20,a,b,{cell}")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"{TWENTY_ROWS}20,a,b,2.5e-",
+        TWENTY_ROWS.replace(".25", ".25 cm") + "20,a,b,120.25 c",
+        "range,from,to,t\n" + "3,a,b,2024-01-31T12:00:00\n" * 20 + "3,a,b,2024-01-31T12:",
+    ],
+    ids=["exponent", "unit", "date"],
+)
+def test_a_last_cell_that_ends_early_is_a_truncation(text: str) -> None:
+    assert len(read(text, report := ReadReport())) == 20
+    assert report.skipped == {"truncated last line (ranges.csv:22)": 1}
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("epoch_unix,spot,d_A0\n1.5,2,3\n", ":1: the header `epoch_unix,spot,d_A0` has no column for `t`, `to`"),
+        ("Hall test\n\nwann;wer;weite\ns;;m\n1,5;r2;3\n", ":3: the header `wann;wer;weite` has no column for `t`"),
+        ("wann,1,2,3\n1.5,2,3,4\n", ":1: the header `wann,1,2,3` has no column"),
+        ("range\n3\n", ":1: the header `range` has no column for `t`, `to`;"),
+        ("1.5,r1,r2,n/a\n2.5,r1,r2,3\n", ":1: the file has no header"),
+    ],
+)
+def test_a_header_with_foreign_names_is_not_said_to_be_missing(text: str, message: str) -> None:
+    with pytest.raises(LogError, match=message):
+        read(text)
+
+
+@pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
+def test_a_bad_byte_is_found_without_loading_the_file(tmp_path: Path, newline: str) -> None:
+    rows = f"1,a,\N{REPLACEMENT CHARACTER},3{newline}".encode() * 30_000
+    path = tmp_path / "ranges.csv"
+    path.write_bytes(rows + b"2,a,S\xfcd,3\n" + rows * 30)
+    tracemalloc.start()
+    try:
+        with pytest.raises(LogError, match="csv:30001: the character after '2,a,S' does not fit"):
+            sum(1 for _ in lines_of(path))
+        assert tracemalloc.get_traced_memory()[1] < path.stat().st_size / 3
+    finally:
+        tracemalloc.stop()

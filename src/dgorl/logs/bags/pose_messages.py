@@ -28,6 +28,7 @@ class PoseSample(NamedTuple):
     ``stamp`` is in nanoseconds, and 0 if the message has none. ``pose`` is None if it is missing or invalid. ``twist``
     holds the linear and angular velocity in the child frame. ``variance`` is that of x. ``resets`` changes whenever
     the source reports a discontinuity, and ``z_resets`` whenever it reports one of z. That is NaN if z is invalid.
+    ``delta_z`` is the step of the latest reset of z, if the source states it.
     """
 
     stamp: int
@@ -38,6 +39,7 @@ class PoseSample(NamedTuple):
     variance: float = 0.0
     resets: int = 0
     z_resets: float = 0.0
+    delta_z: float = nan
 
 
 PoseReader = Callable[[Any], Sequence[PoseSample]]
@@ -155,7 +157,9 @@ def _px4_sample(message: Any, stamp: int) -> PoseSample:
         pose = _from_planar(x, y, message.heading, z) if message.xy_valid else None
         z_resets = float(getattr(message, "z_reset_counter", 0))
         resets = message.xy_reset_counter + message.heading_reset_counter
-    return PoseSample(stamp, "ned", "frd", pose, resets=resets, z_resets=z_resets if isfinite(z) else nan)
+    delta_z = float(getattr(message, "delta_z", nan))
+    z_resets = z_resets if isfinite(z) else nan
+    return PoseSample(stamp, "ned", "frd", pose, resets=resets, z_resets=z_resets, delta_z=delta_z)
 
 
 def _from_planar(x: float, y: float, yaw: float, z: float = 0.0) -> SpatialPose | None:

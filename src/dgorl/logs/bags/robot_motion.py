@@ -79,7 +79,7 @@ class RobotMotion:
         self.flight = FlightCheck()
         self.sways: list[tuple[float, Sway]] = []
         """The times in seconds at which the IMU showed a sway, with its strength."""
-        self.positions = np.zeros((0, 6))
+        self.positions = np.zeros((0, 7))
         """The fields of a ``Position`` for each pose that :meth:`odometry` has converted."""
         self._trajectories: dict[str, Trajectory] = {}
         self._yaw_rates: list[YawRate] = []

@@ -22,7 +22,7 @@ from dgorl.sensing.forms import Defect, Form
 from dgorl.sensing.steps import THINNED_S, Sample, Source
 
 _POSITION, _QUATERNION, _LINEAR, _ANGULAR = slice(0, 3), slice(3, 7), slice(7, 10), slice(10, 13)
-_VARIANCE, _RESETS, _Z_RESETS, _COLUMNS = 13, 14, 15, 16
+_VARIANCE, _RESETS, _Z_RESETS, _DELTA_Z, _COLUMNS = 13, 14, 15, 16, 17
 _NO_POSE, _NO_TWIST = (nan,) * 7, (nan,) * 6
 _ZIGZAG_M, _MOST_PUBLISHERS = 0.02, 8
 """Up to this many interleaved publishers are detected, if their poses differ by more than this many meters."""
@@ -81,10 +81,11 @@ class Geometry:
         return np.asarray(rows[:, _POSITION] @ np.cross(self.projection.first, self.projection.second))
 
     def positions(self, stamps: Stamps, rows: Array) -> Array:
-        """Return the fields of a ``Position`` (N, 6) for each row."""
+        """Return the fields of a ``Position`` (N, 7) for each row."""
         planar = (rows[:, _POSITION] @ axis for axis in (self.projection.first, self.projection.second))
         times = list(map(seconds, stamps.tolist()))
-        return np.column_stack([times, *planar, self.heights(rows), rows[:, [_VARIANCE, _Z_RESETS]]])
+        steps = rows[:, _DELTA_Z] * np.cross(self.projection.first, self.projection.second)[2]
+        return np.column_stack([times, *planar, self.heights(rows), rows[:, [_VARIANCE, _Z_RESETS]], steps])
 
     def is_like(self, other: Geometry) -> bool:
         """Return whether two geometries give the same odometry for practical purposes."""
@@ -111,7 +112,7 @@ class Trajectory:
         """Store a sample with its timestamp in nanoseconds. Samples may come in any order."""
         self._stamps.append(stamp)
         self._rows.extend((*(sample.pose or _NO_POSE), *(sample.twist or _NO_TWIST)))
-        self._rows.extend((sample.variance, sample.resets, sample.z_resets))
+        self._rows.extend((sample.variance, sample.resets, sample.z_resets, sample.delta_z))
         if sample.pose is not None or not any(self.frames):
             self.frames = sample.frame, sample.child_frame
 
