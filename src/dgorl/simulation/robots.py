@@ -13,6 +13,7 @@ from dgorl import se2
 from dgorl.configuration import Configuration, MeasuredOdometry, roles_of
 from dgorl.errors import ConfigurationError, expect_members
 from dgorl.estimator.sensors.odometry import largest_turn_rate
+from dgorl.io import size_limits
 from dgorl.measurements import Movement, Range
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
@@ -67,6 +68,9 @@ class World:
     """Whether an operator gives each robot its initial pose, so that the team has a world frame."""
 
     def __post_init__(self) -> None:
+        size_limits.ROBOTS.check(len(self.starts), "starts", "simulate fewer robots")
+        size_limits.ROBOTS.check(len(self.starts) + len(self.people), "people", "simulate fewer people")
+        size_limits.BEACONS.check(len(self.configuration.beacons), "beacons", "simulate fewer beacons")
         poses = self.starts.values()
         checks = {
             "starts must give each robot a finite pose (x, y, theta)": bool(poses)

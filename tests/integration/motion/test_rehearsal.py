@@ -1,6 +1,7 @@
 """Trouble in a closed loop, with and without the guard, and the written form of its estimates."""
 
 import json
+import multiprocessing
 from dataclasses import replace
 from itertools import pairwise
 from math import dist, pi
@@ -181,3 +182,25 @@ def test_robots_that_are_parked_in_a_row_part_and_locate_each_other(seed: int) -
             break
     assert is_tracked(step)
     assert step.contacts == 0
+
+
+def in_a_row(count: int) -> dict[str, tuple[float, float, float]]:
+    return {f"r{k}": (2.0 * k, 0.0, 0.0) for k in range(count)}
+
+
+def test_a_loop_has_the_size_limits_of_other_simulations() -> None:
+    with pytest.raises(dgorl.DgorlError, match="starts: 501 robots exceed the limit of 500"):
+        ClosedLoop(in_a_row(501))
+    with pytest.raises(dgorl.DgorlError, match="people: 501 robots exceed the limit of 500"):
+        ClosedLoop(in_a_row(500), people={"bob": dgorl.Person([(0.0, 5.0), (5.0, 5.0)])})
+
+
+def test_a_live_loop_that_cannot_start_leaves_nothing_behind(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with pytest.raises(dgorl.DgorlError, match="101 agent processes exceed the limit of 100"):
+        next(dgorl.run_live(ClosedLoop(in_a_row(101)), Guard))
+    monkeypatch.setattr("sys.executable", str(tmp_path / "missing"))
+    with pytest.raises(FileNotFoundError):
+        next(dgorl.run_live(ClosedLoop(FACING), Guard))
+    assert not multiprocessing.active_children()
+    assert not list(tmp_path.iterdir())

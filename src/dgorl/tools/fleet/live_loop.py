@@ -16,6 +16,7 @@ from subprocess import DEVNULL
 
 from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.estimate import Estimate
+from dgorl.io import size_limits
 from dgorl.live.agent.client import Client
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.measurements import Measurement, Movement
@@ -39,6 +40,7 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
     That function or class must be importable, and the calling script needs ``if __name__ == "__main__"``. A step has
     the newest answers, which lack a robot until its first estimate. Raises DgorlError if a process fails.
     """
+    size_limits.FLEET_ROBOTS.check(len(loop.starts), "starts", "rehearse a team of this size with ClosedLoop.run")
     if any(isinstance(each, Outage) for each in loop.troubles):
         raise ConfigurationError("live agents on one computer have no outage; rehearse that with ClosedLoop.run")
     rehearsal = Rehearsal(loop)
@@ -46,10 +48,9 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dgorl-live-")))
         ports = find_free_ports(2 * len(rehearsal.names))
         write_team(folder, dict(zip(rehearsal.names, ports, strict=False)), rehearsal.configuration)
-        robots = {
-            name: stack.enter_context(_Robot(name, folder, port, loop.radius, make_controller))
-            for name, port in zip(rehearsal.names, reversed(ports), strict=False)
-        }
+        robots = {name: stack.enter_context(_Robot(name, folder)) for name in rehearsal.names}
+        for robot, port in zip(robots.values(), reversed(ports), strict=False):
+            robot.start(port, loop.radius, make_controller)
         for robot in robots.values():
             robot.wait_until_ready()
         yield from _run(loop, rehearsal, robots, seconds)
@@ -80,9 +81,7 @@ def _run(loop: ClosedLoop, rehearsal: Rehearsal, robots: Mapping[str, _Robot], s
 class _Robot(ExitStack):
     """The agent and the controller's process of one robot."""
 
-    def __init__(
-        self, name: str, folder: Path, port: int, radius: float, make_controller: Callable[[], Controller]
-    ) -> None:
+    def __init__(self, name: str, folder: Path) -> None:
         super().__init__()
         self._name = name
         self._log = folder / f"{name}.log"
@@ -90,6 +89,11 @@ class _Robot(ExitStack):
         self._answered_at = -inf
         self._waiting: list[Measurement] = []
         self._is_busy = False
+
+    def start(self, port: int, radius: float, make_controller: Callable[[], Controller]) -> None:
+        """Start both processes. If the second fails to start, closing still ends the first."""
+        name = self._name
+        folder = self._log.parent
         endpoint = f"tcp/127.0.0.1:{port}"
         words: list[object] = ["agent", "--robot", name, "--local", endpoint, "--sync", "normal"]
         words += ["--team", folder / "team.yaml", "--key", folder / f"{name}.key"]
