@@ -9,7 +9,10 @@ A datagram is the robot's name and then one input line of an agent per line, wit
     {"type":"range","stamp":7.2,"peer":"r1","range":2.4}
 
 Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or with --estimates its whole estimate.
-A robot must stop when its last command is 0.5 s old. Nothing is signed, so use a network that only the team can join.
+A robot must stop when its last command is 0.5 s old.
+
+Without --host, this program listens on loopback. It signs and encrypts nothing, so anybody who reaches its address can
+pose as a robot. Use a network that only the team can join.
 """
 
 import argparse

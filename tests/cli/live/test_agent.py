@@ -209,6 +209,27 @@ def test_agents_connect_over_a_custom_transport(launch: Callable[..., Process], 
     assert json.loads(monitor.stdout)["robots"].keys() == {"r1", "r2"}
 
 
+@pytest.mark.parametrize(
+    ("lines", "answer"),
+    [([2 * 2**20], b"bytes in one line"), ([40 * 2**20], b"bytes in one line"), ([2**20 + 1] * 60, b"queue was full")],
+    ids=["2 MiB", "40 MiB", "burst"],
+)
+def test_oversized_lines_get_an_answer(launch: Callable[..., Process], lines: list[int], answer: bytes) -> None:
+    endpoint = f"tcp/127.0.0.1:{free_port()}"
+    agent = launch("r1", time.monotonic(), "--local", endpoint)
+    until(lambda: agent.event("joined"))
+    received: list[bytes] = []
+    with open_session({"mode": "client", "connect/endpoints": [endpoint]}) as driver:
+        driver.declare_subscriber("local/r1/estimate", lambda sample: received.append(sample.payload.to_bytes()))
+        driver.declare_subscriber("local/r1/errors", lambda sample: received.append(sample.payload.to_bytes()))
+        until(lambda: received)
+        payload = b"\n".join(b"x" * size for size in lines)
+        driver.put("local/r1/measurements", payload, congestion_control=zenoh.CongestionControl.BLOCK)
+        # An agent that keeps up with a burst answers each of its lines.
+        until(lambda: sum(b'"error"' in each for each in received) == len(lines) or any(answer in e for e in received))
+    assert agent.end(signal.SIGTERM) == 0
+
+
 def test_measurements_are_accepted_only_on_the_local_endpoint(launch: Callable[..., Process], folder: Path) -> None:
     endpoint = f"tcp/127.0.0.1:{free_port()}"
     contents = yaml.safe_load((folder / "team.yaml").read_text())

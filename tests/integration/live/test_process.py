@@ -118,6 +118,11 @@ class TestLinesIn:
         assert LONGEST_LINE < len(long) < 1.1 * LONGEST_LINE
         assert following == b"next"
 
+    def test_an_endless_line_is_not_taken_for_a_blank_one(self, tmp_path: Path) -> None:
+        (tmp_path / "input").write_bytes(b"x".center(4 * LONGEST_LINE) + b"\n")
+        with (tmp_path / "input").open("rb") as file:
+            assert [len(line) for line in LinesIn(file.fileno())] == [LONGEST_LINE + 1]
+
     def test_the_first_line_gives_the_start_time(self, pipe: tuple[LinesIn, int]) -> None:
         lines, end = pipe
         os.write(end, b"12.5\nnow\n")

@@ -30,6 +30,9 @@ LINES_WAITING = 10_000
 BYTES_WAITING = 16 * 2**20
 """The input queue holds at most this many bytes."""
 
+MESSAGE_BYTES = 64 * 2**20
+"""Zenoh drops a larger message without telling the agent. So this is far above a line's limit, which gets an answer."""
+
 PIPE_BYTES, READ_BYTES = 2**20, 2**16
 """The size of stdin's pipe, which keeps a writer from blocking while the agent starts, and the size of one read."""
 
@@ -81,7 +84,7 @@ class LinesIn:
         self.has_ended = not data
         *lines, rest = (self._rest + (data or b"\n")).split(b"\n")
         self._rest = rest[: LONGEST_LINE + 1]
-        self._lines.extend(line[: LONGEST_LINE + 1] for line in lines if line.strip())
+        self._lines.extend(line[: LONGEST_LINE + 1] for line in lines if line.strip() or len(line) > LONGEST_LINE)
 
 
 class LineQueue:
@@ -90,12 +93,14 @@ class LineQueue:
     def __init__(self) -> None:
         self._lines: deque[bytes] = deque()
         self._bytes = 0
+        self._dropped = 0
         self._lock = threading.Lock()
 
     def put(self, line: bytes) -> bool:
         """Queue a line and return True, or return False if the queue is full."""
         with self._lock:
             if len(self._lines) >= LINES_WAITING or self._bytes >= BYTES_WAITING:
+                self._dropped += 1
                 return False
             self._lines.append(line[: LONGEST_LINE + 1])
             self._bytes += len(self._lines[-1])
@@ -106,6 +111,13 @@ class LineQueue:
         with self._lock:
             lines, self._lines, self._bytes = self._lines, deque(), 0
         return lines
+
+    def take_dropped(self) -> int:
+        """Return how many lines have not fitted into the queue since the last call."""
+        with self._lock:
+            dropped = self._dropped
+            self._dropped = 0
+        return dropped
 
 
 class LinesOut:
@@ -172,7 +184,8 @@ class LocalSession:
     def __init__(self, robot: str, endpoint: str, take: Callable[[bytes], None]) -> None:
         port_of(endpoint)
         self._take = take
-        self._session = open_session({"mode": "peer", "listen/endpoints": [endpoint], **LOOPBACK_SESSION})
+        limit = {"transport/link/rx/max_message_size": MESSAGE_BYTES}
+        self._session = open_session({"mode": "peer", "listen/endpoints": [endpoint], **LOOPBACK_SESSION, **limit})
         self._session.declare_subscriber(f"local/{robot}/measurements", Callback(self._receive, indirect=False))
         self._estimate = self._session.declare_publisher(f"local/{robot}/estimate")
         self._prediction = self._session.declare_publisher(f"local/{robot}/prediction")

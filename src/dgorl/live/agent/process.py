@@ -28,7 +28,7 @@ from dgorl.live.agent.robot_clock import SMALLEST_STEP_S, MachineClock, Pace
 from dgorl.live.agent.schedule import Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Prediction, Report, with_lateness, without_expired
+from dgorl.live.telemetry.report import ErrorLine, Prediction, Report, with_lateness, without_expired
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
@@ -344,9 +344,15 @@ class _Process:
             error_line = agent.take_line(line, self.now(), ahead)
             if error_line is not None:
                 log.warning("bad line", extra={"fields": {"what": error_line.what, "line": error_line.line}})
-                self.out.write(error_line.text())
-                if self.local is not None:
-                    self.local.error(error_line.text())
+                self._answer(error_line)
+        if dropped := self.lines.take_dropped():
+            what = f"the input queue was full, and has dropped {dropped:,} of the lines; send fewer or shorter ones"
+            self._answer(ErrorLine(what, ""))
+
+    def _answer(self, error_line: ErrorLine) -> None:
+        self.out.write(error_line.text())
+        if self.local is not None:
+            self.local.error(error_line.text())
 
     def _check_clock(self, agent: Agent) -> float:
         """Return how many seconds the sensors' timestamps are ahead of the robot's clock.
