@@ -9,7 +9,7 @@ A datagram is the robot's name and then one input line of an agent per line, wit
     {"type":"range","stamp":7.2,"peer":"r1","range":2.4}
 
 Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or with --estimates its whole estimate.
-A robot must stop when its last command is 0.5 s old.
+The last command is a stop. A robot must also stop when its last command is 0.5 s old.
 
 Without --host, this program listens on loopback. It signs and encrypts nothing, so anybody who reaches its address can
 pose as a robot. Use a network that only the team can join.
@@ -18,9 +18,12 @@ pose as a robot. Use a network that only the team can join.
 import argparse
 import json
 import select
+import signal
 import socket
 import sys
 import time
+from collections.abc import Collection
+from contextlib import suppress
 
 from triangle import LEADER, SLOTS, Triangle
 
@@ -29,11 +32,10 @@ from dgorl import Configuration, Hub, MeasurementError
 CYCLE_S = 0.1
 
 
-def serve(link: socket.socket, *, sends_estimates: bool) -> None:
-    """Answer the robots until the program is interrupted."""
+def serve(link: socket.socket, addresses: dict[str, tuple[str, int]], *, sends_estimates: bool) -> None:
+    """Answer the robots until the program is interrupted, and note their addresses."""
     controllers = {name: Triangle() for name in (LEADER, *SLOTS)}
     hub = Hub(controllers, Configuration(odometry={"default": "differential"}))
-    addresses = {}
     while True:
         due = time.monotonic() + CYCLE_S
         while (left := due - time.monotonic()) > 0 and select.select([link], [], [], left)[0]:
@@ -56,16 +58,34 @@ def serve(link: socket.socket, *, sends_estimates: bool) -> None:
                 print(f"{name}: {error}", file=sys.stderr)
 
 
+def stop(link: socket.socket, addresses: Collection[tuple[str, int]]) -> None:
+    """Send every robot a stop, several times, because a datagram can be lost."""
+    for _ in range(5):
+        for address in addresses:
+            with suppress(OSError):
+                link.sendto(b'{"v": 0.0, "omega": 0.0}', address)
+        time.sleep(CYCLE_S / 5)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--host", default="127.0.0.1", help="This laptop's address in the robots' network.")
     parser.add_argument("--port", type=int, default=7460, help="The UDP port.")
     parser.add_argument("--estimates", action="store_true", help="Return estimates instead of commands.")
     arguments = parser.parse_args()
+    for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGTSTP):
+        signal.signal(number, signal.default_int_handler)  # They end the program as Ctrl-C does.
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as link:
         link.bind((arguments.host, arguments.port))
         print(f"Listening on {arguments.host}:{link.getsockname()[1]}", flush=True)
-        serve(link, sends_estimates=arguments.estimates)
+        addresses = {}
+        try:
+            serve(link, addresses, sends_estimates=arguments.estimates)
+        except KeyboardInterrupt:
+            pass
+        finally:
+            if not arguments.estimates:
+                stop(link, addresses.values())
 
 
 if __name__ == "__main__":

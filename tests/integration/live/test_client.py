@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from math import inf
 from pathlib import Path
 
@@ -122,6 +122,14 @@ def test_the_laptop_example_answers_each_robot(flags: list[str]) -> None:
                 link.send(f"r1\n{odometry}\n{ranged}".encode())
                 answers += [json.loads(link.recv(65535)) for _ in range(2)]
                 before = now
+            if not flags:
+                laptop.terminate()
+                assert laptop.wait(30) == 0
+                link.setblocking(False)
+                with suppress(BlockingIOError):
+                    while True:
+                        answers.append(json.loads(link.recv(65535)))
+                assert answers[-2:] == [{"v": 0.0, "omega": 0.0}] * 2
         finally:
             laptop.kill()
     if flags:

@@ -144,3 +144,31 @@ def test_the_follower_drives_while_the_pose_is_precise(partner: Partner, team: T
     follower.send_signal(signal.SIGTERM)
     commands.until(lambda received: received[-1].twist.linear.x == 0)
     assert follower.wait(60) == 0
+
+
+@pytest.mark.parametrize(("controller", "base"), [("Twist", "TwistStamped"), ("TwistStamped", "Twist")])
+def test_the_guard_finds_both_types_and_ends_with_a_stop(
+    partner: Partner, team: Team, tmp_path: Path, controller: str, base: str
+) -> None:
+    (tmp_path / "team.yaml").write_text(
+        "{team: lab, robots: [r1], insecure: true, transport: {addresses: {r1: 'tcp/127.0.0.1:0'}}}"
+    )
+    (tmp_path / "map.yaml").write_text("robots: {r1: {odometry: /odom}}")
+    options = ("--map", "map.yaml", "--domain", partner.domain, "--middleware", "dds", "--guard", "wanted")
+    node = team.start("ros2", "r1", *options)
+    odometry = partner.advertise("/odom", ODOMETRY)
+    want = partner.advertise("/wanted", f"geometry_msgs/msg/{controller}")
+    commands = partner.subscribe("/cmd_vel", f"geometry_msgs/msg/{base}")
+
+    def drive() -> None:
+        stamp = {"header.stamp": time.time_ns()}
+        odometry(stamp | {"pose.pose.orientation.w": 1.0})
+        want({"linear.x": 0.1} if controller == "Twist" else stamp | {"twist.linear.x": 0.1})
+
+    def last_speed(received: list[Any]) -> float | None:
+        return getattr(received[-1], "twist", received[-1]).linear.x if received else None
+
+    commands.until(lambda received: last_speed(received) == 0.1, drive)
+    node.send_signal(signal.SIGINT)
+    commands.until(lambda _: node.poll() is not None, drive)
+    commands.until(lambda received: last_speed(received) == 0.0)
