@@ -14,7 +14,7 @@ from examples.triangle import LEADER
 from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Client, ClosedLoop, Configuration, Estimate, Guard, Odometry, PowerLoss, Wheels
-from dgorl.live.agent.newest import NewestEstimate
+from dgorl.live.client.newest import NewestEstimate
 from dgorl.runtime.deferred import changed
 from dgorl.tools.fleet.fleet import find_free_ports
 

@@ -52,8 +52,8 @@ if TYPE_CHECKING:
     from dgorl.estimator.output.chain import chain
     from dgorl.guard.guard import Guard
     from dgorl.guard.intervention import Intervention, InterventionCause
-    from dgorl.live.agent.client import Client
-    from dgorl.live.agent.hub import Hub
+    from dgorl.live.client.client import Client
+    from dgorl.live.hub import Hub
     from dgorl.live.telemetry.written import read_estimate
     from dgorl.localizer import Localizer, Team
     from dgorl.logs.log import Log
@@ -182,8 +182,8 @@ _MODULES = {
     "guard.guard": ("Guard",),
     "guard.intervention": ("Intervention", "InterventionCause"),
     "sensing.kinds": ("relative_position",),
-    "live.agent.client": ("Client",),
-    "live.agent.hub": ("Hub",),
+    "live.client.client": ("Client",),
+    "live.hub": ("Hub",),
     "live.telemetry.written": ("read_estimate",),
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),

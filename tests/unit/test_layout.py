@@ -18,7 +18,7 @@ PACKAGE = ROOT / "src" / "dgorl"
 
 LAYERS = """
     estimator permit localizer live.clocks protocol logs recording simulation replay
-    live.transport live.gossip live live.telemetry live.agent live.ros2
+    live.transport live.gossip live live.telemetry live.agent live.client live.hub live.ros2
     tools.smoothing tools.evaluation tools.calibration tools.fleet tools.diagnostics tools.plotting
     research cli __main__
 """.split()  # noqa: SIM905

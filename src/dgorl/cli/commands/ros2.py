@@ -339,8 +339,8 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
 
 def _feed_agent(endpoint: str, settings: BridgeSettings, node: Node, *, subscribe_early: bool) -> None:
     """Connect ROS 2 to an agent in another process, until SIGTERM or SIGINT. Raises DgorlError for an older agent."""
-    from dgorl.live.agent.outbox import Outbox
-    from dgorl.live.agent.remote import RemoteAgent
+    from dgorl.live.client.outbox import Outbox
+    from dgorl.live.client.remote import RemoteAgent
     from dgorl.live.ros2.bridge import Bridge
     from dgorl.runtime.resources import StopSignals
 

@@ -1,7 +1,7 @@
 """Join a robot's ROS 2 inputs and outputs to its agent.
 
 The agent runs in the same process (:attr:`dgorl.live.agent.process.Setup.door`) or in another one
-(:mod:`dgorl.live.agent.remote`). In both cases it takes and produces JSON lines. Discovery and publishing have their
+(:mod:`dgorl.live.client.remote`). In both cases it takes and produces JSON lines. Discovery and publishing have their
 own threads, so that a slow network never delays the agent.
 """
 

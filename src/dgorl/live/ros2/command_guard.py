@@ -8,7 +8,7 @@ from math import inf, isfinite
 from dgorl.guard.guard import Guard
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.io.text import printable
-from dgorl.live.agent.newest import NewestEstimate
+from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings

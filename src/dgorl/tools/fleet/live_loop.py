@@ -17,8 +17,8 @@ from subprocess import DEVNULL
 from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.estimate import Estimate
 from dgorl.io import size_limits
-from dgorl.live.agent.client import Client
 from dgorl.live.agent.robot_clock import RecordingClock
+from dgorl.live.client.client import Client
 from dgorl.measurements import Measurement, Movement
 from dgorl.protocol.journal.companions import open_privately
 from dgorl.runtime.resources import end_with_parent, supervised_process

@@ -13,8 +13,8 @@ from platformdirs import user_state_path
 from dgorl.errors import DgorlError
 from dgorl.io.output_files import atomic_file
 from dgorl.live.agent.lines import port_of
-from dgorl.live.agent.remote import RemoteAgent
 from dgorl.live.agent.sensor_lines import Carried, line_of
+from dgorl.live.client.remote import RemoteAgent
 from dgorl.protocol.bundles.bundle import Moved
 
 MOST_WAITING_LINES = 5000

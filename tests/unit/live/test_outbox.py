@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from dgorl import YawRate
-from dgorl.live.agent import outbox as outbox_module
-from dgorl.live.agent.outbox import LONGEST_WAIT_S, MOST_WAITING_LINES, Outbox
 from dgorl.live.agent.sensor_lines import Carried, line_of, read_line
+from dgorl.live.client import outbox as outbox_module
+from dgorl.live.client.outbox import LONGEST_WAIT_S, MOST_WAITING_LINES, Outbox
 from dgorl.protocol.bundles.bundle import Moved
 
 ENDPOINT = "tcp/127.0.0.1:7448"

@@ -15,10 +15,10 @@ import zenoh
 from dgorl.errors import DgorlError, MeasurementError, expect
 from dgorl.estimate import Estimate
 from dgorl.live.agent.lines import port_of
-from dgorl.live.agent.newest import NewestEstimate
-from dgorl.live.agent.outbox import Outbox
-from dgorl.live.agent.remote import RemoteAgent
 from dgorl.live.agent.sensor_lines import Carried, line_of
+from dgorl.live.client.newest import NewestEstimate
+from dgorl.live.client.outbox import Outbox
+from dgorl.live.client.remote import RemoteAgent
 from dgorl.live.telemetry.report import ErrorLine
 from dgorl.live.transport.zenoh import NetworkError
 from dgorl.measurements import Measurement, valid_name
