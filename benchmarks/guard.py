@@ -1,6 +1,5 @@
 """Measures the guard in the formation example, and the time that the guard and the client take from a control loop."""
 
-import json
 import time
 from cmath import rect
 from collections import defaultdict
@@ -15,6 +14,7 @@ from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Client, ClosedLoop, Configuration, Estimate, Guard, Odometry, PowerLoss, Wheels
 from dgorl.live.client.newest import NewestEstimate
+from dgorl.live.telemetry.report import Prediction, read_output
 from dgorl.runtime.deferred import changed
 from dgorl.tools.fleet.fleet import find_free_ports
 
@@ -57,6 +57,9 @@ def _time_calls(robots: int, options: Options) -> dict[str, list[float]]:
         call(*arguments)
         times[name].append(time.perf_counter() - began)
 
+    def read_line(newest: NewestEstimate, line: bytes) -> None:
+        newest.take_prediction(read_output(Prediction, line))
+
     def circle(_: Estimate) -> tuple[float, float]:
         return 0.2, 0.5
 
@@ -67,8 +70,8 @@ def _time_calls(robots: int, options: Options) -> dict[str, list[float]]:
             for step in loop.run(circle, min(15.0, options.seconds)):
                 measure(name, guard.filter, changed(step.estimates["r1"], permit=None), 0.5, 0.0)
                 if known_starts and not step.is_update:
-                    line = json.dumps(step.estimates["r1"].to_dict() | {"calibration": None, "formation": None})
+                    line = Prediction.of(step.estimates["r1"]).line()
                     measure("`Client.add`", client.add, Odometry("r1", step.stamp - 0.1, step.stamp, 0.2, 0.5))
-                    measure("Reading a line", newest.take_prediction, line.encode())
+                    measure("Reading a line", read_line, newest, line)
                     measure("`Client.estimate`", newest.get)
     return dict(sorted(times.items(), key=lambda item: not item[0].startswith("Guard")))

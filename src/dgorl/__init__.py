@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from dgorl.guard.intervention import Intervention, InterventionCause
     from dgorl.live.client.client import Client
     from dgorl.live.hub import Hub
-    from dgorl.live.telemetry.written import read_estimate
+    from dgorl.live.telemetry.report import read_estimate
     from dgorl.localizer import Localizer, Team
     from dgorl.logs.log import Log
     from dgorl.measurements import (
@@ -184,7 +184,7 @@ _MODULES = {
     "sensing.kinds": ("relative_position",),
     "live.client.client": ("Client",),
     "live.hub": ("Hub",),
-    "live.telemetry.written": ("read_estimate",),
+    "live.telemetry.report": ("read_estimate",),
     "localizer": ("Localizer", "Team"),
     "logs.log": ("Log",),
     "tools.plotting.live": ("Map", "draw"),

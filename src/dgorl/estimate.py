@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
 from enum import StrEnum
 from functools import partial
-from math import inf, isfinite
+from math import inf
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -12,6 +12,7 @@ import numpy as np
 
 from dgorl.drive_permit import Permit
 from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
+from dgorl.io.written_form import Rules, define_form, write_plain
 from dgorl.runtime.deferred import Deferring, changed, deferrable
 from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
@@ -594,18 +595,21 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
         It has the keys of an agent's line. Covariances are lists of xx, xy, xt, yy, yt and tt, and an infinite age
         becomes None.
         """
-        told = ("robot", "stamp", "peers", "clocks", "rejected", "formation", "calibration", "maneuvers", "faults")
-        own = (
-            "team_pose",
-            "team_frame_status",
-            "stalled",
-            "world_position",
-            "world_verdict",
-            "twist",
-            "fresh",
-            "permit",
-        )
-        return {name: _plain(getattr(self, name)) for name in (*told, *own)}
+        plain: dict[str, Any] = write_plain(self)
+        return plain
+
+
+def build_estimate[E: Estimate](kind: type[E], team_frame_status: TeamFrameStatus | None = None, **values: Any) -> E:
+    """Return an estimate from the values of its fields. Its graph has only the poses of the peers."""
+    if team_frame_status is not None and values.get("team_pose") is None:
+        values["_frame_loss"] = team_frame_status
+    values.setdefault("rejected", {})
+    return kind(_graph=partial(_graph_without_edges, values["robot"], values["peers"]), **values)
+
+
+def _graph_without_edges(robot: str, peers: Mapping[str, PeerEstimate]) -> OptimizedGraph:
+    poses = {name: peer.pose for name, peer in peers.items() if peer.pose is not None} | {robot: np.zeros(3)}
+    return OptimizedGraph(poses, (), np.zeros((len(poses), len(poses))))
 
 
 def remaining_maneuvers(maneuvers: Mapping[str, Maneuver], elapsed: float) -> dict[str, Maneuver]:
@@ -625,22 +629,29 @@ def _same(graph: OptimizedGraph) -> OptimizedGraph:
     return graph
 
 
-def _plain(value: Any) -> Any:
-    """Convert a value to data that JSON can hold, for :meth:`Estimate.to_dict`."""
-    if isinstance(value, np.ndarray):
-        return (value[np.triu_indices(3)] if value.ndim == 2 else value).tolist()
-    if is_dataclass(value):
-        # The calibration's matrix grows quadratically with the team, so it is too large for a JSON line.
-        omitted = "covariance" if isinstance(value, TeamCalibration) else None
-        told = {f.name: _plain(getattr(value, f.name)) for f in fields(value) if f.name != omitted}
-        told |= polar_of(value)._asdict() if isinstance(value, PeerEstimate) else {}
-        return {name: item for name, item in told.items() if item is not None or name not in ("z", "z_sigma")}
-    if isinstance(value, Maneuver | FreshData):
-        return _plain(value._asdict())
-    if isinstance(value, Mapping):
-        return {str(key): _plain(item) for key, item in value.items()}
-    if isinstance(value, tuple):
-        return [_plain(item) for item in value]
-    if isinstance(value, float):  # this includes NumPy floats
-        return float(value) if isfinite(value) else None
-    return str(value) if isinstance(value, str) else value
+ESTIMATE_RULES = Rules(
+    left_out=("_graph", "_frame_loss", "age"),
+    optional=("rejected",),
+    derived={"team_frame_status": TeamFrameStatus | None},
+    derive=lambda estimate: (estimate.team_frame_status,),
+    build=partial(build_estimate, Estimate),
+)
+"""With the rules below, this is the one written form of an estimate. An agent's lines extend it."""
+_HEIGHT = ("z", "z_sigma")
+_PEER_FIELDS = [each.name for each in fields(PeerEstimate)]
+define_form(Estimate, ESTIMATE_RULES)
+define_form(
+    PeerEstimate,
+    Rules(
+        omitted_if_none=_HEIGHT,
+        null_means={"age": inf},
+        derived=dict.fromkeys(Polar._fields, float | None),
+        derive=polar_of,
+        order=(*_PEER_FIELDS[: _PEER_FIELDS.index("range_bounds")], *Polar._fields),
+    ),
+)
+define_form(TeamPose, Rules(omitted_if_none=_HEIGHT))
+define_form(TeamCalibration, Rules(left_out=("covariance",)))  # It grows with the square of the team's size.
+define_form(
+    ClockState, Rules(optional=("epoch",), order=("offset", "drift", "sigma"), build=partial(ClockState, epoch=0))
+)

@@ -18,9 +18,9 @@ from dgorl.configuration import Correction
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.sensors.models import PARAMETERS
 from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.geometry.polar import Polar
 from dgorl.live.ros2.live_map import read_live_map
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Peer
 from dgorl.sensing.kinds import BY_NAME
 from dgorl.simulation import floors
 from dgorl.tools.evaluation import output
@@ -84,7 +84,7 @@ def test_generated_tables_are_current() -> None:
 def test_every_field_of_a_peer_is_listed() -> None:
     section = (ROOT / "docs/reference/statuses.md").read_text("utf-8").split("\n## ")[1]
     first_cells = "".join(re.findall(r"^\|[^|]+", section, re.MULTILINE))
-    expected = {*Peer.__struct_fields__, *(field.name for field in fields(dgorl.PeerEstimate))}
+    expected = {*Polar._fields, *(field.name for field in fields(dgorl.PeerEstimate))}
     assert set(re.findall(r"`(\w+)`", first_cells)) == expected
 
 

@@ -17,7 +17,7 @@ import pytest
 
 import dgorl
 from dgorl import Configuration, ConfigurationError, Estimate, Localizer, LogError, Odometry, Range, Scenario
-from dgorl.live.telemetry.report import peers_of
+from dgorl.live.telemetry.report import Report
 from dgorl.logs.writer import write_folder
 
 
@@ -138,12 +138,10 @@ def test_every_robot_of_the_team_has_an_estimate(ticks: list[dgorl.Tick]) -> Non
 
 
 def test_to_dict_matches_the_output_of_an_agent(ticks: list[dgorl.Tick]) -> None:
-    import msgspec
-
     for tick in (ticks[0], ticks[20], ticks[-1]):
         for estimate in tick.estimates.values():
             fields = json.loads(json.dumps(estimate.to_dict(), allow_nan=False))
-            assert fields["peers"] == json.loads(msgspec.json.encode(peers_of(estimate)))
+            assert fields["peers"] == json.loads(Report.of(estimate).line())["peers"]
             assert (fields["robot"], fields["stamp"]) == (estimate.robot, tick.stamp)
             assert "covariance" not in (fields["calibration"] or {})
 

@@ -7,6 +7,7 @@ import time
 import webbrowser
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from itertools import chain, tee
 from pathlib import Path
 from typing import IO, Any
@@ -14,9 +15,9 @@ from typing import IO, Any
 from dgorl.cli.watch_table import STALLED, describe_reporting, format_clock, number, remarks
 from dgorl.cli.watcher import Watcher
 from dgorl.errors import ConfigurationError
+from dgorl.estimate import Estimate
 from dgorl.io.dates import date_suffix
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import estimates_of
 from dgorl.measurements import WORLD
 from dgorl.replay import Tick
 from dgorl.runtime.resources import supervised_process
@@ -35,7 +36,7 @@ REFRESH_PERIOD_S = 0.35
 def announce(url: str, stream: IO[str]) -> None:
     """Print the address of the page, and open it in a browser if there is a display."""
     print(f"live view: {printable(url)}", file=stream, flush=True)
-    if sys.platform in ("darwin", "win32") or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
+    if sys.platform == "darwin" or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
         webbrowser.open(url)
 
 
@@ -54,7 +55,7 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
     """Return the data for one refresh of the live view, taken from each robot's latest telemetry."""
     state, views = watcher.state(), {}
     for name, seen in watcher.watch.robots.items():
-        if seen.bulletin is not None:
+        if seen.latest is not None:
             telemetry = state["robots"][name]["says"]
             facts = {
                 "clock [s]": format_clock(state["robots"][name]["clock"]),
@@ -62,16 +63,13 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
                 "update [ms]": number(telemetry["tick_ms"], 1),
                 "version": telemetry["version"],
             }
-            peers, anchors = estimates_of(seen.bulletin.peers), watcher.team.anchors_for(name)
-            views[name] = RobotView(
-                peers,
-                telemetry["s_ago"],
-                facts,
-                seen.bulletin.losses,
-                anchors,
-                seen.bulletin.world_pose,
-                seen.bulletin.lateness,
-                seen.bulletin.world_candidates,
+            report = seen.latest.report
+            views[name] = replace(
+                _view_of(report, watcher.team.anchors_for(name)),
+                age=telemetry["s_ago"],
+                details=facts,
+                losses=report.losses,
+                lateness=seen.latest.lateness,
             )
     names = list(dict.fromkeys([*watcher.team.robots, *sorted(watcher.team.configuration.tags)]))
     stalled = [
@@ -88,6 +86,12 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
         wrong_fixes=state["wrong_fixes"],
         stopped=state["stopped"],
     )
+
+
+def _view_of(estimate: Estimate, anchors: Mapping[str, Sequence[float]] | None) -> RobotView:
+    candidates = estimate.world_verdict.candidates if estimate.world_verdict else ()
+    world_pose = site_pose(estimate.team_pose)
+    return RobotView(estimate.peers, anchors=anchors, world_pose=world_pose, world_candidates=candidates)
 
 
 @contextmanager
@@ -109,13 +113,7 @@ def serve_replay(
                 if page.watched and time.monotonic() - last > REFRESH_PERIOD_S:
                     last = time.monotonic()
                     views = {
-                        ego: RobotView(
-                            estimate,
-                            anchors=anchors if ego == WORLD else None,
-                            world_pose=site_pose(estimate.team_pose),
-                            world_candidates=estimate.world_verdict.candidates if estimate.world_verdict else (),
-                        )
-                        for ego, estimate in tick.estimates.items()
+                        ego: _view_of(each, anchors if ego == WORLD else None) for ego, each in tick.estimates.items()
                     }
                     stalled = [ego for ego, estimate in tick.estimates.items() if estimate.stalled]
                     faults = outages_in(tick)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from dgorl.errors import DgorlError, MissingExtraError, pip_install
 from dgorl.io.output_files import output_file
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import describe_lateness, estimates_of
+from dgorl.live.telemetry.report import describe_lateness
 from dgorl.live.telemetry.telemetry import Telemetry
 from dgorl.tools.plotting.live import draw_live
 from dgorl.tools.plotting.style import picture
@@ -65,7 +65,7 @@ def _show_window(watcher: Watcher, robot: str | None, every: float) -> None:
 
 
 def _draw(axes: Axes, watcher: Watcher, robot: str | None) -> None:
-    latest = {name: seen.bulletin for name, seen in watcher.watch.robots.items() if seen.bulletin is not None}
+    latest = {name: seen.latest for name, seen in watcher.watch.robots.items() if seen.latest is not None}
     ego = robot if robot is not None else next(iter(latest), None)
     telemetry: Telemetry | None = latest.get(ego) if ego is not None else None
     if ego is None or telemetry is None:
@@ -76,9 +76,9 @@ def _draw(axes: Axes, watcher: Watcher, robot: str | None) -> None:
     axes.set_axis_on()
     state = watcher.state()["robots"][ego]
     age_s = state["says"]["s_ago"]
-    note = f"team {watcher.team.team}; at {telemetry.stamp:.1f} s on {ego}'s clock, received {age_s:.1f} s ago"
-    if late := describe_lateness(telemetry.lateness, is_overloaded=telemetry.overloaded):
+    note = f"team {watcher.team.team}; at {telemetry.bulletin.stamp:.1f} s on {ego}'s clock, received {age_s:.1f} s ago"
+    if late := describe_lateness(telemetry.lateness, is_overloaded=telemetry.report.overloaded):
         note += f"; {late}"
-    team, peers = watcher.team, estimates_of(telemetry.peers)
+    team, peers = watcher.team, telemetry.report.peers
     names = list(dict.fromkeys([*team.roster.robots, *sorted(team.configuration.tags)]))
     draw_live(axes, team.frame_of(ego), peers, names, note, team.anchors_for(ego))

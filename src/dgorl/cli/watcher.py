@@ -92,7 +92,7 @@ class Watcher:
         """
         began = time.monotonic()
         for _ in self.listen(seconds):
-            reporting = {robot for robot, seen in self.watch.robots.items() if seen.bulletin is not None}
+            reporting = {robot for robot, seen in self.watch.robots.items() if seen.latest is not None}
             present = self.network.present() & set(self.team.robots)
             if time.monotonic() - began < (TWIN_WAIT_S if self._has_epoch_change() else TELEMETRY_WAIT_S):
                 continue
@@ -100,7 +100,7 @@ class Watcher:
                 reporting >= present and reporting and time.monotonic() - began > 1.5
             ):
                 return
-        if not any(seen.bulletin is not None for seen in self.watch.robots.values()):
+        if not any(seen.latest is not None for seen in self.watch.robots.values()):
             advice = f"run `dgorl doctor --team {self.team.path}` to find the reason"
             raise DgorlError(f"team {self.team.team}: no robot reported within {seconds:g} s; {advice}")
 

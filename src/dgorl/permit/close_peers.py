@@ -5,15 +5,13 @@ A peer whose pose fits the range, and is only too rough for so short a distance,
 robot creeps past it without a stop.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from math import hypot, inf, pi
-from typing import Protocol
 
-from dgorl.estimate import ReasonCode, Status
+from dgorl.estimate import PeerEstimate, ReasonCode, Status
 from dgorl.measurements import WORLD
 from dgorl.permit.settings import PermitSettings
-from dgorl.se2 import Array
 
 
 @dataclass(frozen=True)
@@ -41,30 +39,6 @@ class ClosePeerTuning:
 
 
 _TUNING = ClosePeerTuning()
-
-
-class RangedPeer(Protocol):
-    """A :class:`dgorl.PeerEstimate`, or a peer of an agent's line."""
-
-    @property
-    def status(self) -> Status:
-        """Whether the peer is located."""
-
-    @property
-    def reason_code(self) -> ReasonCode:
-        """Why it is not."""
-
-    @property
-    def bearing_sigma(self) -> float | None:
-        """The standard deviation of its bearing in radians."""
-
-    @property
-    def pose(self) -> Array | Sequence[float] | None:
-        """Its pose (3,) in the robot's frame."""
-
-    @property
-    def range_bounds(self) -> tuple[float, float] | None:
-        """The shortest and the longest distance in meters that its newest ranges allow."""
 
 
 @dataclass
@@ -95,7 +69,7 @@ class ClosePeers:
         """Return whether the robot must stand at ``now`` seconds."""
         return any(now < each.stands_until for each in self._encounters.values())
 
-    def take(self, now: float, peers: Mapping[str, RangedPeer], speed: float) -> None:
+    def take(self, now: float, peers: Mapping[str, PeerEstimate], speed: float) -> None:
         """Take the peers of an estimate at ``now`` seconds, and the robot's own speed in m/s."""
         recent = self._encounters.items()
         self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
@@ -103,7 +77,7 @@ class ClosePeers:
             if name not in self._ignored and peer.range_bounds is not None and not _is_explained(peer):
                 self._take_range(name, peer, peer.range_bounds, now, speed)
 
-    def _take_range(self, name: str, peer: RangedPeer, bounds: tuple[float, float], now: float, speed: float) -> None:
+    def _take_range(self, name: str, peer: PeerEstimate, bounds: tuple[float, float], now: float, speed: float) -> None:
         harmless_speed = self._settings.harmless_speed
         _, farthest_m = bounds
         starting_speed = _TUNING.acceleration * self._settings.configuration.period  # It may set off at any time.
@@ -136,12 +110,12 @@ class ClosePeers:
         return nearest_m <= 0 or (nearest_m + farthest_m) / 2 < reach_m
 
 
-def _is_explained(peer: RangedPeer) -> bool:
+def _is_explained(peer: PeerEstimate) -> bool:
     """Return whether a peer is located where its ranges allow."""
     return peer.status in (Status.POSITION, Status.TRACKED) and _fits_ranges(peer)
 
 
-def _has_rough_pose(peer: RangedPeer, *, is_arriving: bool) -> bool:
+def _has_rough_pose(peer: PeerEstimate, *, is_arriving: bool) -> bool:
     """Return whether nothing but its σ keeps a peer from being located where its ranges allow.
 
     The σ of the bearing grows while any peer passes closely, so it only counts on arrival.
@@ -151,7 +125,7 @@ def _has_rough_pose(peer: RangedPeer, *, is_arriving: bool) -> bool:
     return not is_arriving or (peer.bearing_sigma is not None and peer.bearing_sigma <= _TUNING.rough_bearing_rad)
 
 
-def _fits_ranges(peer: RangedPeer) -> bool:
+def _fits_ranges(peer: PeerEstimate) -> bool:
     """Return whether a peer has a pose that is no farther away than its ranges allow. A wall only lengthens those."""
     if peer.pose is None or peer.range_bounds is None:
         return False

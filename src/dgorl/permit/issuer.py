@@ -1,17 +1,15 @@
 """Decides from a robot's estimates whether it may drive, and how fast."""
 
-from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from math import hypot, inf
-from typing import Protocol
 
 from dgorl.configuration import site_map_of
 from dgorl.drive_permit import EXPLANATIONS, Permit, StopReason
-from dgorl.estimate import Estimate, TeamFrameStatus, Witness, WorldStatus
+from dgorl.estimate import Estimate, TeamFrameStatus, Witness, WorldStatus, WorldVerdict
 from dgorl.estimator.output.world_verdict import has_heading, verdict_without_pose
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.occupancy.margin import Margins, MarginWatch
-from dgorl.permit.close_peers import ClosePeers, RangedPeer
+from dgorl.permit.close_peers import ClosePeers
 from dgorl.permit.settings import PermitSettings
 from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
@@ -38,54 +36,6 @@ _REASONS = {
     WorldStatus.CARRIED: StopReason.CARRIED,
     WorldStatus.MOVED: StopReason.MOVED,
 }
-
-
-class AnyVerdict(Protocol):
-    """A :class:`dgorl.WorldVerdict`, or the verdict of an agent's line."""
-
-    @property
-    def status(self) -> WorldStatus:
-        """Whether the world pose is usable, or why not."""
-
-    @property
-    def pose(self) -> object:
-        """The world pose, or None."""
-
-    @property
-    def objections(self) -> Sequence[Witness]:
-        """The witnesses that contradict it."""
-
-    @property
-    def reason(self) -> str:
-        """The status in words."""
-
-    @property
-    def resolve_by(self) -> str:
-        """The advice to the operator."""
-
-
-class AnyEstimate(Protocol):
-    """A :class:`dgorl.Estimate`, or an agent's estimate line."""
-
-    @property
-    def stamp(self) -> float:
-        """The time in seconds that it describes."""
-
-    @property
-    def peers(self) -> Mapping[str, RangedPeer]:
-        """The peers by name."""
-
-    @property
-    def twist(self) -> tuple[float, float, float]:
-        """The robot's own velocity in m/s and rad/s."""
-
-    @property
-    def team_frame_status(self) -> TeamFrameStatus | None:
-        """Whether the robot has a team pose, or why not."""
-
-    @property
-    def world_verdict(self) -> AnyVerdict | None:
-        """The verdict on its world pose, or None without a world frame."""
 
 
 def stop_for_carrying(permit: Permit, robot: str) -> Permit:
@@ -123,7 +73,7 @@ class PermitIssuer:
         """Whether the margin to the walls counted as small in the last permit."""
         return self._walls is not None and self._walls.is_small
 
-    def take(self, estimate: AnyEstimate, updated_at: float, *, steers_by_fixes: bool = False) -> None:
+    def take(self, estimate: Estimate, updated_at: float, *, steers_by_fixes: bool = False) -> None:
         """Take the estimate of an update. ``steers_by_fixes`` says that another localizer gives the robot its pose."""
         verdict = estimate.world_verdict or self._without_pose(WorldStatus.NO_POSE)
         self._updated_at = updated_at
@@ -165,22 +115,26 @@ class PermitIssuer:
         speed_limit = self._slow_speed if is_slow else None
         return Permit(stop_reason, reason, speed_limit, valid_until, margin, close_peers, self._has_world_frame)
 
+    def issue_for(self, estimate: Estimate, updated_at: float, now: float) -> Permit:
+        """Take the estimate of an update, and return the permit of a robot that steers by its world pose."""
+        self.take(estimate, updated_at)
+        own = None if estimate.world_verdict is None else estimate.world_verdict.pose
+        return self.issue(now, None, None) if own is None else self.issue(now, own.pose, own.covariance)
+
     def attach(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
         """Return an estimate with its permit at ``now`` seconds. A prediction repeats that of the last update."""
         if is_update:
-            self.take(estimate, now)
-            own = None if estimate.world_verdict is None else estimate.world_verdict.pose
-            self._attached = self.issue(now, None, None) if own is None else self.issue(now, own.pose, own.covariance)
+            self._attached = self.issue_for(estimate, now, now)
         return estimate if self._attached is None else changed(estimate, permit=self._attached.as_of(now))
 
     @property
     def _patience_s(self) -> float:
         return self._settings.configuration.period + OLDEST_ESTIMATE_S
 
-    def _without_pose(self, status: WorldStatus) -> AnyVerdict:
+    def _without_pose(self, status: WorldStatus) -> WorldVerdict:
         return verdict_without_pose(status, self._robot, 0)
 
-    def _find_stop(self, covariance: Array | None, now: float) -> AnyVerdict | StopReason:
+    def _find_stop(self, covariance: Array | None, now: float) -> WorldVerdict | StopReason:
         """Return the verdict that stops the robot, or else what the permit has to add to the last one."""
         if self._is_carried:
             return self._without_pose(WorldStatus.CARRIED)

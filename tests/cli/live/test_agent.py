@@ -17,13 +17,14 @@ import yaml
 import zenoh
 
 from dgorl.live.agent.sensor_lines import line_of
-from dgorl.live.telemetry.report import Report, read_report
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.zenoh import open_session
 from dgorl.measurements import Odometry, Rssi
 from dgorl.protocol.bundles.keys import make_key
 from dgorl.protocol.journal.schema import read_data_column
 from tests.support.commandline import INTERRUPTED, Dgorl, command
 from tests.support.live.ports import free_port
+from tests.support.outputs import read_report
 
 pytestmark = pytest.mark.long
 

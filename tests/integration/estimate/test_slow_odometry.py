@@ -13,7 +13,6 @@ import pytest
 import dgorl
 from dgorl import Configuration, Displacement, Estimate, Localizer, Log, Scenario, se2
 from dgorl.cli.main import main
-from dgorl.live.telemetry.report import peers_of
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.log import in_order
 from dgorl.logs.odometry_timeline import as_displacement
@@ -99,7 +98,7 @@ def test_an_agent_dates_its_reports_and_its_journal_repeats_them(tmp_path: Path,
     assert not any(report.faults for report in reports)
     assert not [r for r in reports if r.stamp > 5 and r.peers["r2"].reason_code == "own_odometry_late"]
     estimates = [tick.estimates["r1"] for tick in dgorl.localize(dgorl.open(tmp_path / "r1.journal"))]
-    assert peers_of(estimates[-1]) == reports[-1].peers
+    assert estimates[-1].peers == reports[-1].peers
     if clock == "shared":
         assert score(log, estimates)[0] > 0.9
         assert main(["run", str(tmp_path / "r1.journal"), "--no-report", "--out", str(tmp_path / "out")]) == 0

@@ -4,7 +4,6 @@ import pickle
 from dataclasses import replace
 from math import pi
 
-import msgspec
 import numpy as np
 import pytest
 
@@ -15,8 +14,8 @@ from dgorl.estimator.output.world_candidates import Candidates, prepare_candidat
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.world.monte_carlo.clouds import Candidate
+from dgorl.io.written_form import read_json, write_json
 from dgorl.live.telemetry.observer import Observer
-from dgorl.live.telemetry.report import Verdict, encode_verdict
 from dgorl.replay import replay
 from dgorl.tools.evaluation.records import collect
 from tests.integration.watching.test_details import watch
@@ -71,23 +70,22 @@ def test_verdicts_with_and_without_candidates_survive_pickles_and_json():
     candidate = WorldCandidate(0.5, np.array([1.0, 2.0, 0.3]), COVARIANCE)
     verdict = searched_verdict(candidate)
     assert pickle.loads(pickle.dumps(verdict)) == verdict
-    (read,) = msgspec.json.decode(msgspec.json.encode(encode_verdict(verdict)), type=Verdict).candidates
-    assert read.to_world_candidate() == candidate
+    assert read_json(WorldVerdict, write_json(verdict)) == verdict
     del vars(verdict)["candidates"]
     assert pickle.loads(pickle.dumps(verdict)) == searched_verdict()
 
 
-def test_a_monitor_receives_the_probable_candidates_that_fit_into_a_message(tmp_path, monkeypatch):
+def test_a_monitor_receives_the_most_probable_candidates(tmp_path, monkeypatch):
     likely = WorldCandidate(0.6, np.array([512_345.67, 5_412_345.67, -3.0]), COVARIANCE)
-    too_long = WorldCandidate(0.3, np.array([-9e8, -9e8, -3.0]), 1e16 * COVARIANCE)
     unlikely = WorldCandidate(0.01, np.zeros(3), COVARIANCE)
-    verdict = encode_verdict(searched_verdict(likely, too_long, unlikely))
-    monkeypatch.setattr("dgorl.live.agent.agent.Agent._find_verdict", lambda _: verdict)
+    verdict = searched_verdict(likely, *[unlikely] * 9)
+    monkeypatch.setattr("dgorl.live.agent.agent.Agent._check_verdict", lambda *_: verdict)
     monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
     lab, messages = watch(tmp_path, 2.0)
     observer = Observer(lab.team.roster)
     observer.take(messages)
-    (received,) = observer.robots["r1"].bulletin.world_candidates
+    received, *others = observer.robots["r1"].latest.report.world_verdict.candidates
+    assert len(others) == 3
     assert received.probability == 0.6
     assert received.pose == pytest.approx(likely.pose, abs=0.01)
     assert received.covariance == pytest.approx(COVARIANCE, abs=0.01)

@@ -20,7 +20,7 @@ from dgorl.errors import ConfigurationError
 from dgorl.live.agent.continuity import JUMP_M, JUMP_RAD
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report, team_pose_of
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.log import Log
 from dgorl.measurements import FramePose, Movement, known_at
@@ -61,7 +61,7 @@ def reported(reports: Iterable[Report]) -> Poses:
     poses: dict[str, dict[float, TeamPose]] = {"r1": {}, "r2": {}, "r3": {}}
     for report in reports:
         if report.team_pose is not None:
-            poses[report.robot][report.stamp] = report.team_pose.to_team_pose()
+            poses[report.robot][report.stamp] = report.team_pose
     return poses
 
 
@@ -236,7 +236,7 @@ def test_a_robot_that_joins_late_gets_the_same_frame(tmp_path: Path, clock: str)
         assert 0.3 < nees < 6.0
     if clock == "shared":
         *_, last = localize(dgorl.open(tmp_path / "later" / "r3.journal"))
-        assert team_pose_of(last.estimates["r3"]) == next(r for r in reversed(reports) if r.robot == "r3").team_pose
+        assert last.estimates["r3"].team_pose == next(r for r in reversed(reports) if r.robot == "r3").team_pose
 
 
 @pytest.mark.slow

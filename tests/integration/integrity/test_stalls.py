@@ -16,7 +16,6 @@ from dgorl.estimator.output.prediction import twist_of
 from dgorl.findings import Level
 from dgorl.live.ros2 import messages
 from dgorl.live.telemetry.observer import Observer
-from dgorl.live.telemetry.report import estimates_of
 from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import known_at, start_priors
@@ -196,7 +195,7 @@ def test_agents_report_a_stall_in_their_lines_in_ros_and_to_a_monitor(tmp_path, 
     assert [line for line in remarks(state) if "stalled" in line] == [
         "r2: is stalled: it stands while its wheels report motion"
     ]
-    view = page.RobotView(estimates_of(observer.robots["r1"].bulletin.peers))
+    view = page.RobotView(observer.robots["r1"].latest.report.peers)
     assert page.snapshot("lab", lab.log.robots, {"r1": view}, "")["egos"]["r1"]["peers"]["r2"]["stalled"]
 
 

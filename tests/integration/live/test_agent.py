@@ -11,7 +11,7 @@ from dgorl.estimate import Estimate
 from dgorl.io.text import as_dict
 from dgorl.live.agent.agent import BAD_LINE, Agent
 from dgorl.live.agent.sensor_lines import line_of
-from dgorl.live.telemetry.report import Report, estimates_of, peers_of
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.faults import Faults, Partition, topology
 from dgorl.logs import formats
 from dgorl.logs.log import Log
@@ -89,12 +89,12 @@ def test_live_estimates_can_be_recomputed_and_replayed_from_journals(lab: type, 
     journals = [team.folder / f"{robot}.journal" for robot in log.robots]
     for report in team.reports["r2"][5::11]:
         again = recompute(journals, report.data, report.stamp, "r2", team.configuration, start_priors(log.starts))
-        assert peers_of(again) == report.peers
+        assert again.peers == report.peers
     recorded = formats.read(team.folder / "r3.journal")
     again = list(replay(recorded, team.configuration, initial="known"))
     assert [tick.stamp for tick in again] == [report.stamp for report in team.reports["r3"]]
     for tick, report in zip(again, team.reports["r3"], strict=True):
-        assert peers_of(tick.estimates["r3"]) == report.peers
+        assert tick.estimates["r3"].peers == report.peers
 
 
 def test_a_restart_loses_only_unmeasured_time(lab: type, log: Log) -> None:
@@ -121,7 +121,7 @@ def test_a_restart_loses_only_unmeasured_time(lab: type, log: Log) -> None:
         team.configuration,
         start_priors(log.starts),
     )
-    assert peers_of(again) == team.last()["r2"]
+    assert again.peers == team.last()["r2"]
 
 
 @pytest.mark.slow
@@ -206,7 +206,7 @@ def test_messages_are_processed_during_a_long_recomputation(lab: type, log: Log)
     assert report.traffic.received_messages > 0
     journals = [team.folder / f"{robot}.journal" for robot in log.robots]
     again = recompute(journals, report.data, 18.5, "r2", team.configuration, start_priors(log.starts))
-    assert peers_of(again) == report.peers
+    assert again.peers == report.peers
     assert agent.step(19.0, parts=True).stamp == 19.0
 
 
@@ -261,5 +261,5 @@ def test_reports_round_trip_exactly() -> None:
         team.add(measurement)
     estimate: Estimate = Localizer("r1", team=team).update(10.0)
     assert any(peer.hypotheses for peer in estimate.values())
-    there = peers_of(estimate)
-    assert peers_of(Estimate("r1", 10.0, estimates_of(there), {}, lambda: estimate.graph)) == there
+    there = estimate.peers
+    assert Estimate("r1", 10.0, there, {}, lambda: estimate.graph).peers == there

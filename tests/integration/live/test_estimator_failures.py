@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 from dgorl import Team, se2
+from dgorl.estimate import PeerEstimate
 from dgorl.estimator.pipeline import checkpoint_cache as memo
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.store.store import MeasurementStore
@@ -18,7 +19,6 @@ from dgorl.live.agent import event_log
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.estimator import LOG_INTERVAL_S, REASON, FailureGuard
 from dgorl.live.agent.json_logs import JsonLines
-from dgorl.live.telemetry.report import Peer, peers_of
 from dgorl.logs import formats
 from dgorl.logs.log import Log
 from dgorl.protocol.journal.schema import Kind, read_data_column
@@ -149,7 +149,7 @@ def test_repeated_failures_restart_with_less_data(team: Lab, log: Log, monkeypat
     assert [failure.tick for failure in team.agents["r1"].failures] == [11.0]
 
 
-def near(log: Log, result: Peer) -> bool:
+def near(log: Log, result: PeerEstimate) -> bool:
     """Return whether r1's estimate of r2 is near the true final position."""
     true = se2.between(*(log.truth[robot][-1, 1:] for robot in ("r1", "r2")))
     return bool(np.hypot(*(true[:2] - result.pose[:2])) < 5.0)
@@ -169,7 +169,7 @@ def test_a_replay_reproduces_the_failure(team: Lab, monkeypatch: pytest.MonkeyPa
     # Without the fault, the replay reproduces every estimate that the agent produced.
     peers = {r.updated: r.peers for r in team.reports["r1"] if r.updated not in failing(team, "r1")}
     ticks = zip(recorded.live.steps, replay(recorded, team.configuration), strict=True)
-    again = {step.now: peers_of(tick.estimates["r1"]) for step, tick in ticks}
+    again = {step.now: tick.estimates["r1"].peers for step, tick in ticks}
     assert peers.items() <= again.items()
     assert len(peers) >= 38
 

@@ -12,7 +12,6 @@ from dgorl.configuration import Configuration, merge
 from dgorl.live.agent import process
 from dgorl.live.agent.sensor_lines import dock_line, line_of
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import peers_of
 from tests.support.live.memory import Air
 
 DOCK = (1.0, 2.0, 0.5)
@@ -63,7 +62,7 @@ def test_the_pose_and_the_jumps_outlast_a_boot_with_a_late_clock(tmp_path, clock
         assert reports[-1].team_pose.pose == pytest.approx(DOCK, abs=0.05)
         assert reports[-1].team_pose.jumps > jumps
     replayed = list(dgorl.localize(dgorl.open(journal.path)))[-1].estimates["r1"]
-    assert peers_of(replayed) == reports[-1].peers
+    assert replayed.peers == reports[-1].peers
 
 
 def test_a_robot_that_drove_after_its_last_saved_state_has_no_world_pose(tmp_path):

@@ -8,7 +8,6 @@ from typing import Any
 
 import numpy as np
 import pytest
-from msgspec.structs import replace
 
 import dgorl
 from dgorl import Configuration, Localizer, Range, Status
@@ -25,6 +24,7 @@ from dgorl.protocol.journal.recompute import recompute
 from dgorl.tools.diagnostics.journal import check_journal
 from dgorl.tools.diagnostics.log import check_log
 from tests.support.live.virtual_team import VirtualTeam
+from tests.support.outputs import altered
 from tests.support.wired_team import change, late_gyro, late_odometry, swapped_radios, wired_team, with_mistakes
 
 SECONDS = 30.0
@@ -159,10 +159,10 @@ def test_the_log_of_an_agent_points_to_the_doctor_once(
 ) -> None:
     team, events = VirtualTeam(wired_team(), settings(), tmp_path, Faults()), EventLog()
     report = next(report for report in team.run(4.0) if report.peers)
-    peers = {name: replace(peer, reason_code=reason) for name, peer in report.peers.items()}
+    peers = {name: altered(peer, reason_code=reason) for name, peer in report.peers.items()}
     with caplog.at_level(logging.WARNING, "dgorl.agent"):
         for second in range(100):
-            events.report(replace(report, stamp=float(second), peers=peers))
+            events.report(altered(report, stamp=float(second), peers=peers))
             events.check(team.agents["r1"])
     team.close()
     commands = [record.fields["run"] for record in caplog.records if "run" in record.fields]

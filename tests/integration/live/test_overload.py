@@ -26,7 +26,7 @@ from dgorl.live.agent.overload import JUDGED_UPDATES, OverloadCheck, suggest_rel
 from dgorl.live.agent.schedule import SENSOR_WAIT_S, Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.telemetry.observer import Observer
-from dgorl.live.telemetry.report import Report, peers_of
+from dgorl.live.telemetry.report import Report
 from dgorl.live.telemetry.snapshot import snapshot
 from dgorl.live.transport.transport import Received
 from dgorl.logs import formats
@@ -123,7 +123,7 @@ def test_bundles_reach_the_peers_while_the_estimator_computes(tmp_path: Path, me
     lab.run(8.0)
     lab.stop("r1")
     lab.stop("r2")
-    replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
+    replayed = [tick.estimates["r1"].peers for tick in replay(formats.read(agent.journal.path), lab.configuration)]
     assert replayed == [report.peers for report in lab.reports["r1"]]
 
 
@@ -220,7 +220,7 @@ def test_a_starved_agent_publishes_after_each_checkpoint(tmp_path: Path, monkeyp
     assert max(published) - reports[-1].stamp < checkpoint_s + 1.0
     ages_at_peer = [report.peers["r1"].age for report in lab.reports["r2"] if report.stamp > 7.0]
     assert max(ages_at_peer) == pytest.approx(lab.configuration.period)
-    replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
+    replayed = [tick.estimates["r1"].peers for tick in replay(formats.read(agent.journal.path), lab.configuration)]
     assert replayed[-len(reports) :] == [report.peers for report in reports]
 
 
@@ -301,11 +301,11 @@ def test_an_overloaded_agent_thins_only_what_it_estimates_from(bench: Bench) -> 
     killed = shutil.copytree(bench.folder, bench.folder / "copy", ignore=shutil.ignore_patterns("copy")) / path.name
     Journal.open(killed, "r1", agent.team.roster, settings={}, keep=1000.0).close()
     for journal in (path, killed):
-        replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(journal), configuration)]
+        replayed = [tick.estimates["r1"].peers for tick in replay(formats.read(journal), configuration)]
         assert replayed[-len(reports) :] == [report.peers for report in reports]
     starts = contents(path).runs[-1].run.starts
     estimate = recompute([path], reports[6].data, reports[6].stamp, "r1", configuration, starts)
-    assert peers_of(estimate) == reports[6].peers
+    assert estimate.peers == reports[6].peers
 
 
 def test_settings_that_are_in_use_are_not_suggested(tmp_path: Path) -> None:

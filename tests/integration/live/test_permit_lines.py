@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from dgorl.live.telemetry.report import read_prediction, read_report
 from dgorl.permit.settings import PermitSettings
 from tests.support.live.bench import Bench
+from tests.support.outputs import read_prediction, read_report
 
 
 def stand(bench: Bench, seconds: float, range_m: float | None = None) -> dict:

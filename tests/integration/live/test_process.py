@@ -18,11 +18,12 @@ from dgorl.live.agent.process import Setup, run
 from dgorl.live.agent.robot_clock import MachineClock, RecordingClock, wait_for_start
 from dgorl.live.agent.sensor_lines import LONGEST_LINE
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report, read_report
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.network import Network
 from dgorl.live.transport.zenoh import ZenohTransport
 from dgorl.runtime.resources import WireBytes
 from tests.support.live.ports import free_port
+from tests.support.outputs import read_report
 
 ALONE = TeamFile("lab", {"r1": None}, insecure=True, transport=Network(multicast=False))
 

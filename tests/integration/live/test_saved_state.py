@@ -11,7 +11,6 @@ import dgorl
 from dgorl import Fix
 from dgorl.configuration import merge
 from dgorl.live.agent.sensor_lines import dock_line
-from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.convert.mcap import write_mcap
 from dgorl.logs.log import in_order
 from dgorl.occupancy.files import MAP_FILE, write_map
@@ -74,7 +73,7 @@ def assert_repeatable(lab, robot):
     path = lab.folder / f"{robot}.journal"
     write_mcap(dgorl.open(path), path.with_suffix(".mcap"))
     for each in (path, path.with_suffix(".mcap")):
-        replayed = [peers_of(tick.estimates[robot]) for tick in dgorl.localize(dgorl.open(each))]
+        replayed = [tick.estimates[robot].peers for tick in dgorl.localize(dgorl.open(each))]
         assert replayed == [report.peers for report in lab.reports[robot]]
 
 
@@ -96,9 +95,7 @@ def test_a_reload_keeps_the_poses_and_the_world(tmp_path):
     assert after.team_pose.pose == pytest.approx(before.team_pose.pose, abs=0.05)
     assert after.peers["r2"].jumps > before.peers["r2"].jumps
     assert_repeatable(lab, "r1")
-    assert (
-        peers_of(recompute([tmp_path / "r1.journal"], after.data, after.stamp, "r1", lab.configuration)) == after.peers
-    )
+    assert recompute([tmp_path / "r1.journal"], after.data, after.stamp, "r1", lab.configuration).peers == after.peers
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ import pytest
 
 from dgorl import Localizer, Odometry, Range
 from dgorl.estimator.pipeline import checkpoint_cache
-from dgorl.live.telemetry.report import Report, peers_of
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.logs import formats
 from dgorl.measurements import Start, start_priors
@@ -66,7 +66,7 @@ def run(folder: Path, checkpoints: Checkpoints, faults: Faults, seconds: int, **
     for robot in log.robots:
         lab.stop(robot)
     live = checkpoints.updates.copy()
-    replayed = [peers_of(tick.estimates["r1"]) for tick in replay(formats.read(agent.journal.path), lab.configuration)]
+    replayed = [tick.estimates["r1"].peers for tick in replay(formats.read(agent.journal.path), lab.configuration)]
     assert replayed == [report.peers for report in lab.reports["r1"]]
     checkpoints.updates = +live
     return lab

@@ -13,7 +13,6 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule, run_state_machine_as_test
 
-from dgorl.live.telemetry.report import peers_of
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.logs.log import Log
 from dgorl.measurements import start_priors
@@ -151,7 +150,7 @@ class AgentsMachine(RuleBasedStateMachine):
             # A robot that ran on an outdated journal has signed conflicting bundles, so use each robot's own journal.
             sources = [journals[robot]] if self.copied else list(journals.values())
             again = recompute(sources, report.data, now, robot, lab.configuration, start_priors(lab.team.starts))
-            assert peers_of(again) == report.peers, robot
+            assert again.peers == report.peers, robot
 
     def stop(self, robot: str) -> None:
         """Stop a robot and keep a copy of its journal files."""

@@ -5,7 +5,6 @@ import pickle
 from dataclasses import replace
 from itertools import combinations, groupby
 
-import msgspec
 import numpy as np
 import pytest
 from benchmarks.active import DECLARED, follow_maneuvers, is_tracked, start
@@ -35,7 +34,6 @@ from dgorl import (
 from dgorl.configuration import Limits
 from dgorl.estimator.maneuvers import planner
 from dgorl.estimator.maneuvers.situation import Situation
-from dgorl.live.telemetry.report import maneuvers_of
 
 APART = {"r1": (0.0, 0.0, 0.3), "r2": (4.0, 1.0, -2.0)}
 FACING = {"r1": (0.0, 0.0, 0.0), "r2": (1.2, 0.0, np.pi)}
@@ -352,7 +350,7 @@ def test_maneuvers_are_pickled_compared_and_serialized(steps: list[LoopStep]) ->
     estimate: Estimate = steps[64].estimates["r1"]
     assert pickle.loads(pickle.dumps(estimate)) == estimate != replace(estimate, maneuvers={})
     serialized = json.loads(json.dumps(estimate.to_dict()))["maneuvers"]
-    assert serialized == json.loads(msgspec.json.encode(maneuvers_of(estimate)))
+    assert serialized == {name: each._asdict() for name, each in estimate.maneuvers.items()}
     assert serialized["r2"] == dict(zip(("v", "omega", "duration"), estimate.maneuvers["r2"], strict=True))
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Report, peers_of
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.zenoh import BURST, RATE, open_session
 from dgorl.measurements import start_priors
 from dgorl.protocol.bundles.keys import load_key
@@ -68,11 +68,11 @@ def test_messages_from_a_non_member_are_counted_and_change_nothing(tmp_path: Pat
     *_, last = replay(fleet.log, fleet.configuration, initial="known")
     assert last.stamp == fleet.last
     for robot, estimate in result.last.items():
-        assert peers_of(estimate) == peers_of(last.estimates[robot])
+        assert estimate.peers == last.estimates[robot].peers
         for report in reports[robot][-3:]:
             assert [name for name, _ in sorted(read_data_column(report.data))] == list(fleet.log.robots)
             arguments = (report.data, report.stamp, robot, fleet.configuration, start_priors(fleet.starts))
-            assert report.peers == peers_of(recompute([fleet.journal(robot)], *arguments))
+            assert report.peers == recompute([fleet.journal(robot)], *arguments).peers
 
 
 @pytest.mark.slow

@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 
 from dgorl import Log, Odometry, Range, localize
-from dgorl.live.telemetry.report import world_position_of
 from dgorl.logs.log import in_order
 
 ROOM = ((0, 0, 2), (12, 0, 2), (12, 8, 2), (0, 8, 2))
@@ -32,7 +31,7 @@ def test_the_position_is_there_at_once_and_stays() -> None:
         estimate = tick.estimates["cart"]
         assert estimate.team_pose is None
         assert dist(estimate.world_position.pose[:2], PLACE) < 0.3
-        assert world_position_of(estimate).status == "position"
+        assert estimate.world_position.status == "position"
 
 
 @pytest.mark.parametrize(("anchors", "nlos_bias"), [(ROOM[:2], 0.0), ((*ROOM[:2], (5, 0.1, 2)), 0.0), (ROOM, 2.0)])

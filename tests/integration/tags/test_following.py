@@ -20,7 +20,6 @@ from dgorl.live.ros2.decoding import MessageTypes
 from dgorl.live.ros2.live_map import expected_topics, read_live_map
 from dgorl.live.ros2.sensors import TopicSensor
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import peers_of
 from dgorl.logs.bags.antennas import with_configured_antennas
 from dgorl.logs.writer import write_folder
 from dgorl.tools.calibration.antennas import fit_antenna_offsets
@@ -60,7 +59,7 @@ def test_every_output_has_the_same_distance_and_bearing(tmp_path):
     assert (last["person"].distance, last["person"].bearing) == pytest.approx((3.0, np.pi / 2), abs=0.15)
     for name in Polar._fields:
         value = getattr(last["person"], name)
-        assert last.to_dict()["peers"]["person"][name] == getattr(peers_of(last)["person"], name) == value
+        assert last.to_dict()["peers"]["person"][name] == getattr(last.peers["person"], name) == value
         assert float(rows[-1][name]) == pytest.approx(value)
         assert (getattr(first["person"], name), rows[0][name]) == (None, "")
 

@@ -57,7 +57,7 @@ def test_the_agent_of_a_tag_reports_its_position_among_the_anchors(bench):
     assert not report.faults
     assert agent.latest.predict(20.0).team_pose is None
     *_, tick = dgorl.localize(dgorl.open(bench.folder / "badge.journal"))
-    assert tuple(tick.estimates[WORLD]["badge"].pose) == report.peers["badge"].pose
+    assert tuple(tick.estimates[WORLD]["badge"].pose) == tuple(report.peers["badge"].pose)
 
 
 def test_a_gateway_locates_many_tags_and_its_journal_replays(bench):
@@ -68,7 +68,7 @@ def test_a_gateway_locates_many_tags_and_its_journal_replays(bench):
     for tag, place in PLACES.items():
         assert peers[tag].status is Status.POSITION
         assert dist((*peers[tag].pose[:2], peers[tag].z), place) < 0.3
-        assert tuple(tick.estimates[WORLD][tag].pose) == peers[tag].pose
+        assert tuple(tick.estimates[WORLD][tag].pose) == tuple(peers[tag].pose)
     assert any("fit the positions" in each.what for each in check_journal(bench.folder / "world.journal"))
 
 
@@ -143,7 +143,9 @@ def test_the_monitor_and_the_live_page_show_the_anchors(bench):
 
     bench.start(WORLD, team := bench.team(SITE))
     measure(bench, {"badge": WORLD})
-    message = TelemetryWriter("lab", WORLD, 1, team.configuration_hash, UNSIGNED).due(bench.reports[WORLD], {}, 4.0)
+    message = TelemetryWriter("lab", WORLD, 1, team.configuration_hash, UNSIGNED).write(
+        bench.reports[WORLD], {}, "none", 4.0
+    )
     observer = Observer(team.roster)
     observer.take([Received(channel=TELEMETRY, sender=WORLD, payload=message, at=4.0)])
     state = snapshot(team, observer, {WORLD}, 4.0)

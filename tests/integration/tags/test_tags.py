@@ -27,7 +27,6 @@ from dgorl import (
 from dgorl.cli.main import main
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import estimates_of, peers_of
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.writer import write_folder
 from dgorl.measurements import Movement, Start, known_at, start_priors
@@ -314,7 +313,7 @@ def test_the_age_of_a_robot_that_is_located_as_a_tag_is_that_of_its_odometry(log
     assert predicted.measurement_age - 0.2 == pytest.approx(robot.measurement_age)
     assert max(robot.measurement_age, tag.age) < 1.0
     assert (tag.measurement_age, estimate["r2"].measurement_age) == (tag.age, None)
-    assert estimates_of(peers_of(estimate))["r3"].measurement_age == robot.measurement_age
+    assert estimate.peers["r3"].measurement_age == robot.measurement_age
     lost = localizer.predict(35.0)["r3"]
     assert (lost.reason_code, lost.age) == (ReasonCode.NOT_MEASURED, pytest.approx(25.0))
 

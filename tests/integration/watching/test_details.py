@@ -9,7 +9,7 @@ from dgorl import Range, Scenario, se2
 from dgorl.cli.watch_table import remarks
 from dgorl.live.telemetry.observer import Observer
 from dgorl.live.telemetry.snapshot import snapshot
-from dgorl.live.transport.transport import DETAILS
+from dgorl.live.transport.transport import TELEMETRY
 from dgorl.simulation.recording import record_motion
 from dgorl.simulation.world import move
 from tests.support.live.lab import Lab
@@ -40,8 +40,7 @@ def state_of(lab: Lab, messages):
     return snapshot(lab.team, observer, lab.team.robots, lab.air.now)
 
 
-def test_details_reach_the_monitor_and_belong_to_one_telemetry_message(tmp_path, monkeypatch):
-    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: True)
+def test_details_reach_the_monitor(tmp_path):
     lab, messages = watch(tmp_path, 5.0)
     state, exact = state_of(lab, messages), lab.reports["r1"][-1].peers["r2"]
     telemetry = state["robots"]["r1"]["says"]
@@ -51,12 +50,11 @@ def test_details_reach_the_monitor_and_belong_to_one_telemetry_message(tmp_path,
     assert telemetry["links"] == {"r2": "stale"}
     assert "r1: its ranges to r2 repeat a stale value" in remarks(state)
 
-    outdated = state_of(lab, [m for m in messages if m.channel != DETAILS or m.at < 4.0])["robots"]["r1"]["says"]
-    assert (outdated["peers"]["r2"]["reason_code"], outdated["links"]) == (None, {})
-    forged = [m._replace(sender="r2") for m in messages if m.channel == DETAILS and m.sender == "r1"]
+    forged = [m._replace(sender="r2") for m in messages if m.channel == TELEMETRY and m.sender == "r1"]
     assert sum(state_of(lab, forged)["robots"]["r2"]["rejected_here"].values()) == len(forged)
 
 
-def test_no_details_are_sent_without_a_monitor(tmp_path):
+def test_no_telemetry_is_sent_without_a_monitor(tmp_path, monkeypatch):
+    monkeypatch.setattr(MemoryTransport, "is_watched", lambda _: False)
     _, messages = watch(tmp_path, 1.5)
-    assert {"estimate", DETAILS} & {message.channel for message in messages} == {"estimate"}
+    assert {TELEMETRY, "digest"} & {message.channel for message in messages} == {"digest"}

@@ -23,7 +23,7 @@ def test_robot_with_another_key_is_reported_and_its_data_ignored(lab: type) -> N
     team.start("r2", replace(team.file, robots=keys))
     team.run(3.0)
     observed = team.observer.robots["r2"]
-    assert (observed.bulletin, observed.digest, observed.epoch) == (None, None, None)
+    assert (observed.latest, observed.digest, observed.epoch) == (None, None, None)
     assert observed.rejected[Reason.SIGNATURE] > 2
     assert any(p.startswith("r2 is on the network, but signs with a key that differs") for p in team.problems())
 
@@ -44,11 +44,11 @@ def test_repeated_messages_change_nothing(lab: type) -> None:
     team.start("r1", journal="new.journal")  # another epoch
     team.run(2.0)
     observed = team.observer.robots["r1"]
-    before, epoch = observed.bulletin, observed.epoch
+    before, epoch = observed.latest, observed.epoch
     assert epoch == team.agents["r1"].journal.epoch
     team.observer.take([message._replace(at=team.air.now) for message in old])
     again = team.observer.robots["r1"]
-    assert (again.bulletin, again.epoch) == (before, epoch)
+    assert (again.latest, again.epoch) == (before, epoch)
     assert again.rejected[Reason.REPLAYED] == len(old)
     assert again.returns == 1
 

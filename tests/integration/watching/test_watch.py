@@ -173,7 +173,7 @@ def test_an_insecure_team_gets_a_note(lab: type) -> None:
     team.observer = Observer(team.file.roster)
     started(team)
     assert team.problems() == []
-    assert team.observer.robots["r1"].bulletin is not None
+    assert team.observer.robots["r1"].latest is not None
     assert any(f.level == Level.NOTE and "does not sign its messages" in f.what for f in team.findings())
 
 

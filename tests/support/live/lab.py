@@ -6,11 +6,12 @@ from pathlib import Path
 
 from dgorl import Localizer, Team
 from dgorl.configuration import Configuration, supplied_settings
+from dgorl.estimate import PeerEstimate
 from dgorl.live.agent.agent import Agent
 from dgorl.live.agent.process import agent_class
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Peer, Report, peers_of, read_report
+from dgorl.live.telemetry.report import Report
 from dgorl.live.transport.faults import Faults, Faulty
 from dgorl.logs.log import Log
 from dgorl.measurements import Measurement, known_at, start_priors
@@ -19,6 +20,7 @@ from dgorl.protocol.journal.journal import Journal
 from dgorl.sensing.kinds import robots_of
 from tests.support.live.leftovers import JOURNALS
 from tests.support.live.memory import Air
+from tests.support.outputs import read_report
 from tests.support.teams import settings
 
 STEP = 0.05
@@ -84,7 +86,8 @@ class Lab:
             for robot, agent in self.agents.items():
                 report = agent.step(self.air.now)
                 if report is not None:
-                    self.reports[robot].append(read_report(report.line()))
+                    assert read_report(report.line()).line() == report.line()
+                    self.reports[robot].append(report)
                 elif k % 10 == 3:
                     agent.use_idle_time()
 
@@ -112,17 +115,17 @@ class Lab:
         """
         return {reports[-1].data for robot, reports in self.reports.items() if robot in self.agents}
 
-    def last(self) -> dict[str, dict[str, Peer]]:
+    def last(self) -> dict[str, dict[str, PeerEstimate]]:
         """Return the peer estimates of each running agent's last report."""
         return {robot: self.reports[robot][-1].peers for robot in self.agents}
 
 
-def centralized_estimates(lab: Lab, now: float) -> dict[str, dict[str, Peer]]:
+def centralized_estimates(lab: Lab, now: float) -> dict[str, dict[str, PeerEstimate]]:
     """Return the estimates of a single Team that receives the whole log, as in `dgorl run`."""
     team = Team(lab.configuration)
     for measurement in (*start_priors(lab.log.starts), *lab.log.measurements):
         team.add(measurement)
-    return {robot: peers_of(Localizer(robot, team=team).update(now)) for robot in lab.log.robots}
+    return {robot: Localizer(robot, team=team).update(now).peers for robot in lab.log.robots}
 
 
 def assert_equal_to_centralized(lab: Lab, now: float) -> None:

@@ -97,8 +97,8 @@ class MemoryTransport:
         return self._air.others(self)
 
     def is_watched(self) -> bool:
-        """Return False. Tests replace this method instead of adding it, because `isinstance` caches its answer."""
-        return False
+        """Return whether a monitor has joined. Tests replace this method to let an agent send to nobody."""
+        return "monitor" in self._air.others(self)
 
     @property
     def traffic(self) -> Traffic:

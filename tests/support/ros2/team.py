@@ -13,9 +13,10 @@ import pytest
 import yaml
 
 from dgorl import se2
-from dgorl.live.telemetry.report import Report, read_report
+from dgorl.live.telemetry.report import Report
 from tests.support.commandline import INTERRUPTED, command
 from tests.support.live.ports import free_port
+from tests.support.outputs import read_report
 from tests.support.ros2.inbox import Inbox
 
 ROBOTS = ("r1", "r-2")

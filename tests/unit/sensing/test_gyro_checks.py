@@ -14,7 +14,6 @@ from dgorl import Configuration, Localizer, Odometry, YawRate, se2
 from dgorl.cli.main import main
 from dgorl.estimator.sensors.gyro import GyroFusion, GyroMemory
 from dgorl.live.ros2 import messages
-from dgorl.live.telemetry.report import read_report
 from dgorl.live.transport.faults import Faults
 from dgorl.logs.checks import with_checked_sensors
 from dgorl.logs.log import Log
@@ -24,6 +23,7 @@ from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
 from dgorl.tools.calibration.gyro_fusion import TeamGyroFusion
 from tests.support.curves import ROBOTS, TIMES, Change, after, measurements, motion
 from tests.support.live.virtual_team import VirtualTeam
+from tests.support.outputs import read_report
 
 NOISE = np.random.default_rng(2).normal(0, 0.001, len(TIMES))
 

@@ -37,7 +37,7 @@ from dgorl.io import size_limits
 from dgorl.io.output_files import check_output, output_folder, reporting_write_errors, unused_path
 from dgorl.io.text import json_line
 from dgorl.live.team_file import find_distribution_problem
-from dgorl.live.telemetry.report import Report, Rounds
+from dgorl.live.telemetry.report import Report
 from dgorl.logs.account import account_of
 from dgorl.logs.log import Log, attribute_to_robot
 from dgorl.measurements import Range, Rssi, known_at
@@ -247,7 +247,7 @@ def _describe_rounds(fleet: Fleet, reports: Reports) -> Iterator[str]:
     if fleet.configuration.distribution == "gossip":
         return
     during_log = [report for own in reports.values() for report in own if fleet.first < report.stamp < fleet.last]
-    count = sum(isinstance(report.rounds, Rounds) for report in during_log)
+    count = sum(report.rounds is not None for report in during_log)
     yield f"Distributed optimization produced {count} of {len(during_log)} estimates."
     if count < len(during_log):
         yield "The others were computed locally, while a robot was not initialized or lacked its teammates' messages."

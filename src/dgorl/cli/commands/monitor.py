@@ -58,7 +58,7 @@ class Options:
     """Name that replaces {robot} in the TLS paths of the team file."""
     json: bool = False
     """Print one JSON object instead of each table. It adds `reason_code`, `velocity`, `stalled`, `links`, `world_pose`,
-    `wrong_fixes`, `stopped` and `silent_radios`, for which a custom transport needs the method `is_watched`.
+    `wrong_fixes`, `stopped` and `silent_radios`.
     `stale_team_file` is true if all running agents share a team file that differs from the monitor's.
     `without_heading` lists the tags and beacons. `site_maps` has the hash of each agent's site map, and `site_map`
     that of the monitor's."""

@@ -10,11 +10,8 @@ from contextlib import nullcontext
 from dataclasses import replace
 from math import ceil, floor, inf
 
-from msgspec import UNSET, structs
-
-from dgorl.drive_permit import Permit
 from dgorl.errors import MeasurementError
-from dgorl.estimate import FreshData, LinkState, TeamFrameStatus, WorldStatus
+from dgorl.estimate import NO_DATA_ESTIMATE, LinkState, WorldStatus, WorldVerdict
 from dgorl.estimator.output.world_verdict import verdict_without_pose
 from dgorl.live.agent.announcer import Announcer
 from dgorl.live.agent.continuity import Continuity
@@ -25,25 +22,13 @@ from dgorl.live.agent.overload import Backlog, OverloadCheck
 from dgorl.live.agent.own_sensors import STARTUP_S, OwnSensors, late_odometry
 from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.agent.sensor_lines import Carried, FirstPose, InvalidValue, read_line
-from dgorl.live.agent.silent_peers import find_silent_peers
 from dgorl.live.gossip.gossip import Gossip
 from dgorl.live.gossip.writer import Outgoing
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.details import write_details
-from dgorl.live.telemetry.report import (
-    ErrorLine,
-    Fresh,
-    Report,
-    TrafficTotals,
-    Verdict,
-    encode_verdict,
-    fresh_of,
-    with_lateness,
-    world_position_of,
-)
+from dgorl.live.telemetry.report import ErrorLine, Report, TrafficTotals
 from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import TelemetryWriter
-from dgorl.live.transport.transport import DETAILS, TELEMETRY, Received, Transport, is_watched
+from dgorl.live.transport.transport import TELEMETRY, Received, Transport, is_watched
 from dgorl.measurements import WORLD, Fix, FramePose, Measurement, known_at
 from dgorl.permit.issuer import PermitIssuer, stop_for_carrying
 from dgorl.permit.settings import PermitSettings
@@ -56,6 +41,7 @@ from dgorl.protocol.bundles.wire import names_only_members, open_stored, seal
 from dgorl.protocol.journal.file import OdometryMark
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.runtime.deferred import changed
 from dgorl.sensing.corrections import describe_unknown_names
 from dgorl.sensing.held_fix import HeldFix
 from dgorl.sensing.screening import StreamScreen
@@ -74,6 +60,8 @@ ALONE_AFTER_S = 5.0
 """After this many seconds without a message, the robot's bundles do not wait for the disk, to spare the SD card."""
 MESSAGES_AT_ONCE = 8
 """A queue of messages is processed in parts of this size, so that the robot's own bundles need not wait for it."""
+_SILENT = replace(NO_DATA_ESTIMATE, resolve_by="start its agent, or come into its range")
+"""The entry for a robot of the team file of which the estimator knows nothing."""
 
 
 class Agent:
@@ -521,7 +509,7 @@ class Agent:
         return self._report(now, final=final)
 
     def _report(self, now: float, *, final: bool = False, override: Override | None = None) -> Report:
-        peers, clocks, sensors, maneuvers = self._estimator.report_parts(now, override)
+        report = self._estimator.report(now, override)
         self._update_stamp = None
         try:
             self.journal.flush()
@@ -530,19 +518,15 @@ class Agent:
             self._sensors.save_segment(self._bundler.newest_track)
         except JournalError as error:
             self._note_journal_error(error)
-        traffic, stamp = self.transport.traffic, now if self.latest is None else self.latest.stamp
-        late = () if self._sensors.is_carried else late_odometry(self.robot, self._odometry_end, stamp)
-        own, frame_status = (None, TeamFrameStatus.INTERNAL_ERROR) if self.latest is None else self.latest.own_pose()
+        traffic = self.transport.traffic
+        late = () if self._sensors.is_carried else late_odometry(self.robot, self._odometry_end, report.stamp)
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
-        silent = () if self.latest is None else self.latest.estimate.faults
-        report = Report(
-            robot=self.robot,
-            stamp=stamp,
-            peers=dict(peers),
+        own_faults = *self._sensors.faults, *self._sensors.carrying(), *(late if now >= self._starts_until else ())
+        report = changed(
+            report,
             data=self._estimator.data,
             present=tuple(sorted(self.transport.present())),
-            clocks=dict(clocks),
             traffic=TrafficTotals(
                 traffic.sent_messages,
                 traffic.sent_bytes,
@@ -555,58 +539,38 @@ class Agent:
             rejected=self._all_rejected(),
             tick_s=self._estimator.cpu_s,
             final=final,
-            calibration=sensors,
             losses=self._gossip.losses(now),
-            maneuvers=dict(maneuvers),
-            faults=(
-                *self._sensors.faults,
-                *self._sensors.carrying(),
-                *(late if now >= self._starts_until else ()),
-                *silent,
-            ),
-            team_pose=own,
-            twist=(0.0, 0.0, 0.0) if self.latest is None else self.latest.estimate.twist,
-            delay=now - stamp,
-            team_frame_status=frame_status,
+            faults=(*own_faults, *report.faults),
+            delay=now - report.stamp,
             dead_reckoning=self._continuity.dead_reckoning,
-            frame=WORLD if self.team.frame_of(self.robot) == WORLD else UNSET,
-            stalled=self.latest is not None and self.latest.estimate.stalled,
             overloaded=self._overload.is_overloaded,
-            world_position=None if self.latest is None else world_position_of(self.latest.estimate),
-            world_verdict=self._find_verdict(),
-            fresh={self.robot: Fresh(*FreshData())} if self.latest is None else fresh_of(self.latest.estimate),
+            world_verdict=self._check_verdict(report.world_verdict),
         )
-        return with_lateness(self._complete(report), self._exchanged_at)
+        return self._complete(report).published_at(self._exchanged_at)
 
     def _complete(self, report: Report) -> Report:
         """Add the permit and the robots that have never been heard of to a robot's estimate and its predictions."""
-        if self.team.frame_of(self.robot) == WORLD:
+        if report.frame == WORLD:
             return report
-        silent = find_silent_peers(self.team.roster, self.robot, report.peers)
-        permit = self._issue_permit(report)
+        roster = self.team.roster
+        unheard = (name for name in roster.robots if name != self.robot and name not in report.peers)
+        silent = {name: _SILENT for name in unheard if roster.is_robot(name)}
+        permit = self._issuer.issue_for(report, report.updated, max(report.updated, self._exchanged_at))
         if self._sensors.is_carried:
             permit = stop_for_carrying(permit, self.robot)
         if self.latest is not None:
             self._estimator.latest = replace(self.latest, permit=permit, silent_peers=silent)
-        return structs.replace(report, peers=report.peers | silent, permit=permit)
+        return changed(report, peers={**report.peers, **silent}, permit=permit)
 
-    def _issue_permit(self, report: Report) -> Permit:
-        self._issuer.take(report, report.updated)
-        now = max(report.updated, self._exchanged_at)
-        if report.world_verdict is None or report.world_verdict.pose is None:
-            return self._issuer.issue(now, None, None)
-        own = report.world_verdict.pose.to_team_pose()
-        return self._issuer.issue(now, own.pose, own.covariance)
-
-    def _find_verdict(self) -> Verdict | None:
+    def _check_verdict(self, verdict: WorldVerdict | None) -> WorldVerdict | None:
         """Return the estimator's verdict, unless a kidnapping has been reported that no odometry has shown it yet."""
-        if self.latest is None or (verdict := self.latest.estimate.world_verdict) is None:
+        if self.latest is None or verdict is None:
             return None
         is_outdated = self.latest.epoch not in (None, segment_epoch(self.journal.epoch, self._bundler.newest_track))
-        if self._sensors.is_carried or is_outdated:
-            status = WorldStatus.CARRIED if self._sensors.is_carried else WorldStatus.MOVED
-            verdict = verdict_without_pose(status, self.robot, verdict.jumps)
-        return encode_verdict(verdict)
+        if not (self._sensors.is_carried or is_outdated):
+            return verdict
+        status = WorldStatus.CARRIED if self._sensors.is_carried else WorldStatus.MOVED
+        return verdict_without_pose(status, self.robot, verdict.jumps)
 
     def close(self) -> None:
         """Leave the network and close the journal. Raises JournalError if writing fails."""
@@ -664,20 +628,16 @@ class Agent:
         self._odometry_end = max(self._odometry_end, row.end)
 
     def _send_telemetry(self, report: Report, now: float) -> None:
-        if self.latest is not None and self.latest.silent_peers:  # A large team has too many for one message.
-            heard = {name: peer for name, peer in report.peers.items() if name not in self.latest.silent_peers}
-            report = structs.replace(report, peers=heard)
-        bulletin = self._telemetry.due(report, report.losses, now)
-        if bulletin is None:
+        if not self._telemetry.is_due(report, now):
             return
         links, self._link_states = self._link_states or {}, None
-        if is_watched(self.transport):
-            head = self._telemetry.head(now)
-            silent = [fault.robot for fault in report.faults if fault.is_silence]
-            site_map = identify_map(self.team.configuration)
-            details = write_details(head, report, links, self._signer, silent_radios=silent, site_map=site_map)
-            self.transport.send(DETAILS, details)
-        self.transport.send(TELEMETRY, bulletin)
+        if not is_watched(self.transport):
+            return
+        if self.latest is not None and self.latest.silent_peers:  # A large team has too many for one message.
+            heard = {name: peer for name, peer in report.peers.items() if name not in self.latest.silent_peers}
+            report = changed(report, peers=heard)
+        site_map = identify_map(self.team.configuration)
+        self.transport.send(TELEMETRY, self._telemetry.write(report, links, site_map, now))
 
     def _all_rejected(self) -> dict[str, int]:
         total = Counter(self._estimator.rejected)

@@ -8,7 +8,6 @@ from dgorl.estimate import Estimate
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps
-from dgorl.live.telemetry.report import Pose
 from dgorl.runtime.deferred import changed
 
 JUMP_M, JUMP_RAD = 0.25, 0.1
@@ -24,7 +23,7 @@ class Continuity:
     """
 
     def __init__(self, unused_jumps: int) -> None:
-        self.dead_reckoning: Pose = (0.0, 0.0, 0.0)
+        self.dead_reckoning = (0.0, 0.0, 0.0)
         self.timestamps = Timestamps()
         self._previous: tuple[Predictor, DeadReckoning] | None = None
         self.unused_jumps = unused_jumps

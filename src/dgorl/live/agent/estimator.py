@@ -12,14 +12,24 @@ from __future__ import annotations
 import time
 import traceback
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from math import inf
 from typing import TYPE_CHECKING
 
 from dgorl.configuration import Configuration
-from dgorl.estimate import Estimate, LinkState, ReasonCode, Status
+from dgorl.estimate import (
+    Estimate,
+    FreshData,
+    LinkState,
+    PeerEstimate,
+    ReasonCode,
+    Status,
+    TeamCalibration,
+    TeamFrameStatus,
+    build_estimate,
+)
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.pipeline.saved.state import SavedState
 from dgorl.estimator.store.arrivals import RecentOdometry
@@ -27,9 +37,9 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, DELAY, LATE, checkpoint_d
 from dgorl.live.agent.continuity import Continuity
 from dgorl.live.agent.decision_log import DecisionLog
 from dgorl.live.agent.feed import Feed, Pacing
-from dgorl.live.agent.predictions import LatestEstimate, height_of
+from dgorl.live.agent.predictions import LatestEstimate
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import Clock, Move, Peer, Sensors, clocks_of, maneuvers_of, peers_of, sensors_of
+from dgorl.live.telemetry.report import Report
 from dgorl.localizer import Team
 from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, Range, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
@@ -47,9 +57,6 @@ Override = Callable[[TeamNow], TeamNow]
 
 Computing = Callable[[], AbstractContextManager[None]]
 """Returns a context for work that touches only the estimate, and neither the queue of bundles nor the journal."""
-
-ReportParts = tuple[Mapping[str, Peer], Mapping[str, Clock], Sensors | None, Mapping[str, Move]]
-"""The peer estimates, clock offsets, sensor calibration and maneuvers of a report. The calibration is set every 5 s."""
 
 SAVING_INTERVAL_S = 45.0
 """The estimator's state is saved at least this often. After a crash, the journal's measurements bring it up to date."""
@@ -243,14 +250,13 @@ class Estimator:
                 work(team)
         self.cpu_s += time.process_time() - began
 
-    def report_parts(self, now: float, override: Override | None = None) -> ReportParts:
-        """Return the estimator's parts of the report at ``now`` seconds.
+    def report(self, now: float, override: Override | None = None) -> Report:
+        """Return the estimator's part of the report at ``now`` seconds.
 
         While the estimator is failing, all peers have the status ``isolated``.
         """
         began = time.process_time()
-        names = self._file.configuration.tags if self._ego == WORLD else self._file.robots
-        parts: ReportParts = isolated_peers(name for name in names if name not in (self._ego, WORLD)), {}, None, {}
+        report = None
         self._team_stamp = now
         latest = None
         if not self._guard.is_paused(now):
@@ -262,16 +268,17 @@ class Estimator:
                 team = self._team.update(stamp)
                 estimate = self._team.view(self._ego, override(team) if override else team, stamp)
                 estimate = self._without_retired(estimate)
-                maneuvers = maneuvers_of(estimate)  # Planning happens here, and can take long.
-                parts = peers_of(estimate), clocks_of(estimate), self._sensors(estimate, own_stamp), maneuvers
                 own_motion = self._team.predictor(estimate, self._bundled).dead_reckoning
-                # This reads the team pose, which is computed only then, and must be computed under the guard.
                 predictor = self._continuity.follow(self._team.predictor(estimate, self._recent), own_motion)
                 tag = None if self._ego == self._clock[0] else self._clock[0]
                 self._decisions.write(team.events, predictor.estimate)
                 segment = self._team.history.view.segment_at(self._ego, stamp)
                 epoch = None if segment is None else segment.key.epoch
-                latest = LatestEstimate(predictor, own_stamp, tag, height_of(estimate), epoch)
+                found = LatestEstimate(predictor, own_stamp, tag, epoch)
+                # This computes the deferred fields, such as the maneuvers, which must happen under the guard.
+                calibration = self._new_calibration(estimate, own_stamp)
+                report = found.publish(Report, found.estimate, stamp=own_stamp, calibration=calibration)
+                latest = found
         self.latest = latest
         if self.latest is None:
             self._continuity.timestamps.choose(now, now)
@@ -279,7 +286,20 @@ class Estimator:
         for recent in (self._recent, self._bundled):
             recent.keep(self._team_stamp - LATE, self._team_stamp + self._file.configuration.history, offsets)
         self.cpu_s += time.process_time() - began
-        return parts
+        return report or self._report_failure(now)
+
+    def _report_failure(self, now: float) -> Report:
+        robot = self._clock[0]
+        names = self._file.configuration.tags if self._ego == WORLD else self._file.robots
+        return build_estimate(
+            Report,
+            TeamFrameStatus.INTERNAL_ERROR,
+            robot=robot,
+            stamp=now,
+            peers={name: _FAILED for name in sorted(names) if name not in (self._ego, WORLD)},
+            frame=WORLD if self._ego == WORLD else None,
+            fresh={robot: FreshData()},
+        )
 
     def _without_retired(self, estimate: Estimate) -> Estimate:
         """Leave out the peers that have left the team file. Stored bundles still name them."""
@@ -295,7 +315,7 @@ class Estimator:
                 states = {b if a == robot else a: state for (a, b), state in links.items() if robot in (a, b)}
         return states
 
-    def _sensors(self, estimate: Estimate, now: float) -> Sensors | None:
+    def _new_calibration(self, estimate: Estimate, now: float) -> TeamCalibration | None:
         """Return the estimate's sensor calibration, or None if it was reported before.
 
         ``now`` is on the robot's clock.
@@ -304,7 +324,7 @@ class Estimator:
         if known is None or known.stamp == self._calibration_stamp:
             return None
         self._calibration_stamp = known.stamp
-        return sensors_of(known, now - (estimate.stamp - known.stamp))
+        return replace(known, stamp=now - (estimate.stamp - known.stamp), covariance=None)
 
     def anticipate(self, previous: float, now: float) -> bool:
         """Do one part of the work for the update at ``now`` in advance, and return whether more parts remain.
@@ -402,6 +422,7 @@ class Estimator:
 
 REASON = "the estimator has failed and will retry"
 RESOLVE_BY = "report the traceback in the agent's log, with its journal"
+_FAILED = PeerEstimate(None, None, Status.ISOLATED, 0.0, inf, REASON, RESOLVE_BY, reason_code=ReasonCode.INTERNAL_ERROR)
 
 LOG_INTERVAL_S = 60.0
 """An exception from the same line of code is logged at most once in this many seconds."""
@@ -463,12 +484,6 @@ class FailureGuard:
         """
         past, self._past = self._past, None
         return past
-
-
-def isolated_peers(robots: Iterable[str]) -> dict[str, Peer]:
-    """Return an ``isolated`` estimate without a pose for each robot, to be reported while the estimator is failing."""
-    peer = Peer(None, None, Status.ISOLATED, 0.0, None, REASON, RESOLVE_BY, reason_code=ReasonCode.INTERNAL_ERROR)
-    return dict.fromkeys(sorted(robots), peer)
 
 
 def _where(error: Exception) -> str:

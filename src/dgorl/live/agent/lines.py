@@ -22,6 +22,7 @@ from zenoh.handlers import Callback
 
 from dgorl.io.text import printable_line
 from dgorl.live.agent.sensor_lines import LONGEST_LINE
+from dgorl.live.telemetry.report import Prediction, Report
 from dgorl.live.transport.zenoh import NetworkError, open_session
 
 LINES_WAITING = 10_000
@@ -157,11 +158,11 @@ class LinesOut:
 class AgentOutput(Protocol):
     """The interface through which other programs on the robot receive the agent's output."""
 
-    def estimate(self, line: bytes) -> None:
-        """Publish the JSON line with the estimate of one update."""
+    def publish_report(self, report: Report, line: bytes) -> None:
+        """Publish the estimate of one update, which is given as an object and as its JSON line."""
 
-    def prediction(self, line: bytes) -> None:
-        """Publish a JSON line with the latest estimate, propagated to the current time. Another thread calls this."""
+    def publish_prediction(self, prediction: Prediction, line: bytes) -> None:
+        """Publish the latest estimate, propagated to the current time. Another thread calls this."""
 
     def error(self, line: bytes) -> None:
         """Publish an error line in response to a bad input line."""
@@ -192,11 +193,11 @@ class LocalSession:
         self._control = self._session.declare_publisher(f"local/{robot}/control")
         self._errors = self._session.declare_publisher(f"local/{robot}/errors")
 
-    def estimate(self, line: bytes) -> None:
+    def publish_report(self, report: Report, line: bytes) -> None:
         """Publish the JSON line with the estimate of one update."""
         self._estimate.put(line)
 
-    def prediction(self, line: bytes) -> None:
+    def publish_prediction(self, prediction: Prediction, line: bytes) -> None:
         """Publish a JSON line with the latest estimate, propagated to the current time."""
         self._prediction.put(line)
 

@@ -4,26 +4,16 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import sqrt
-
-from msgspec import UNSET
-from msgspec.structs import replace
+from typing import Any
 
 from dgorl.drive_permit import Permit
-from dgorl.estimate import Estimate, TeamFrameStatus
+from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.prediction import Predictor
-from dgorl.live.telemetry.report import (
-    OwnPose,
-    Peer,
-    Prediction,
-    fresh_of,
-    maneuvers_of,
-    peers_of,
-    team_pose_of,
-    team_pose_of_tag,
-)
+from dgorl.live.telemetry.report import Output, Prediction
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed
 
 HIGHEST_RATE_HZ = 200.0
 """The highest rate that may be requested. Each prediction costs CPU time for every peer."""
@@ -43,12 +33,10 @@ class LatestEstimate:
     stamp: float
     tag: str | None = None
     """The agent's name if it is a tag. The estimate is then that of the world."""
-    height: tuple[float, float] | None = None
-    """The robot's height and its variance, in m and m²."""
     epoch: int | None = None
     """The epoch of the robot's odometry on which the estimate rests."""
     permit: Permit | None = None
-    silent_peers: Mapping[str, Peer] = field(default_factory=dict)
+    silent_peers: Mapping[str, PeerEstimate] = field(default_factory=dict)
     """The robots of the team file that the estimate lacks."""
 
     @property
@@ -60,46 +48,32 @@ class LatestEstimate:
         """Return the estimate propagated to ``now`` seconds on the robot's clock."""
         now = max(now, self.stamp)
         predicted = self.predictor.predict(self.estimate.stamp + (now - self.stamp))
-        peers = peers_of(predicted)
-        peers |= {name: peer for name, peer in self.silent_peers.items() if name not in peers}
-        maneuvers = maneuvers_of(predicted)
+        silent = {name: peer for name, peer in self.silent_peers.items() if name not in predicted.peers}
+        own, known = predicted.team_pose, self.estimate.team_pose
+        if own is not None and known is not None and known.z_sigma is not None:
+            own = replace(own, z=known.z, z_sigma=sqrt(known.z_sigma**2 + CLIMB_M**2 * (now - self.stamp)))
+        predicted = changed(predicted, peers={**predicted.peers, **silent}, team_pose=own, calibration=None)
         permit = None if self.permit is None else self.permit.as_of(now)
-        own, status = self._own_pose_in(predicted)
-        robot, frame = self.tag or predicted.robot, WORLD if predicted.robot == WORLD else UNSET
-        return Prediction(
-            robot,
-            now,
-            peers,
-            self.stamp,
-            maneuvers,
-            own,
-            status,
-            predicted.twist,
-            frame,
-            predicted.stalled,
-            permit=permit,
-            fresh=fresh_of(predicted),
-        )
+        return self.publish(Prediction, predicted, stamp=now, estimated=self.stamp, permit=permit)
 
-    def own_pose(self) -> tuple[OwnPose | None, TeamFrameStatus | None]:
-        """Return the agent's own pose in the team frame, and its status. A gateway has neither."""
-        return self._own_pose_in(self.estimate)
-
-    def _own_pose_in(self, estimate: Estimate) -> tuple[OwnPose | None, TeamFrameStatus | None]:
-        if self.tag is not None:
-            return team_pose_of_tag(estimate[self.tag])
+    def publish[T: Output](self, kind: type[T], estimate: Estimate, **values: Any) -> T:
+        """Return an estimate under the agent's name. A tag's own pose is the one that the world has of it."""
         if estimate.robot == WORLD:
-            return None, None
-        if (own := team_pose_of(estimate)) is not None and self.height is not None:
-            z, variance = self.height
-            own = replace(own, z=z, z_sigma=sqrt(variance + CLIMB_M**2 * (estimate.stamp - self.estimate.stamp)))
-        return own, estimate.team_frame_status
+            own, status = (None, None) if self.tag is None else _find_own_pose(estimate[self.tag])
+            values |= {"robot": self.tag or WORLD, "frame": WORLD, "team_pose": own, "team_frame_status": status}
+        if estimate.team_pose is not None:
+            values["world_position"] = None
+        return kind.of(estimate, **values)
 
 
-def height_of(estimate: Estimate) -> tuple[float, float] | None:
-    """Return the height of an estimate's team pose and its variance, in m and m², if it has one."""
-    own = estimate.team_pose
-    return None if own is None or own.z is None or own.z_sigma is None else (own.z, own.z_sigma**2)
+def _find_own_pose(tag: PeerEstimate) -> tuple[TeamPose | None, TeamFrameStatus]:
+    """Return a tag's own pose and its status, from its estimate in the world frame."""
+    if tag.reason_code is ReasonCode.INTERNAL_ERROR:
+        return None, TeamFrameStatus.INTERNAL_ERROR
+    pose, covariance, tangent = tag.pose, tag.covariance, tag.tangent_covariance
+    if tag.status is not Status.POSITION or pose is None or covariance is None or tangent is None:
+        return None, TeamFrameStatus.NOT_LOCATED
+    return TeamPose(WORLD, pose, covariance, tangent, tag.jumps, None, tag.z, tag.z_sigma), TeamFrameStatus.VALID
 
 
 class PredictionPublisher:
@@ -139,6 +113,6 @@ class PredictionPublisher:
             now, latest = self._now(), self.latest
             try:
                 if latest is not None and self._is_wanted():
-                    self._publish(replace(latest.predict(now), overloaded=self.is_overloaded))
+                    self._publish(changed(latest.predict(now), overloaded=self.is_overloaded))
             except Exception:  # One failure must not end all later predictions.
                 log.exception("a prediction failed")

@@ -12,8 +12,6 @@ from math import inf
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from msgspec import structs
-
 from dgorl.configuration import supplied_settings
 from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.estimator.times import journal_length
@@ -28,7 +26,7 @@ from dgorl.live.agent.robot_clock import SMALLEST_STEP_S, MachineClock, Pace
 from dgorl.live.agent.schedule import Schedule
 from dgorl.live.agent.standby import Standby
 from dgorl.live.team_file import TeamFile
-from dgorl.live.telemetry.report import ErrorLine, Prediction, Report, with_lateness, without_expired
+from dgorl.live.telemetry.report import ErrorLine, Output, Prediction, Report
 from dgorl.live.transport.network import Advice, Interfaces, addresses, make_transport
 from dgorl.live.transport.transport import NetworkTransport, Transport
 from dgorl.measurements import start_priors
@@ -38,6 +36,7 @@ from dgorl.protocol.journal.companions import MARK, find_companion
 from dgorl.protocol.journal.file import make_folder, set_aside
 from dgorl.protocol.journal.journal import LIMIT, Journal, Synchronous
 from dgorl.protocol.journal.schema import JournalError
+from dgorl.runtime.deferred import changed
 from dgorl.runtime.resources import StopSignals, WireBytes, limit_heap_growth, peak_rss_mb
 
 if TYPE_CHECKING:
@@ -416,28 +415,30 @@ class _Process:
         self.event_log.report(report)
         self.event_log.report_load(report, self.setup.team, self.setup.predict_rate)
         now = self.now()
-        line = self._write_line(without_expired(with_lateness(report, now), now))
+        report = self._with_clock(report.published_at(now).without_expired(now))
+        line = report.line()
         self.out.write(line)
         if self.local is not None:
-            self.local.estimate(line)
+            self.local.publish_report(report, line)
 
     def _needs_predictions(self) -> bool:
         return self.setup.predict_rate > 0 or (isinstance(self.local, LocalSession) and self.local.has_controller)
 
-    def _write_line(self, output: Report | Prediction) -> bytes:
-        """Return a line from which a reader can tell its age, even if the robot's clock is not the system's."""
+    def _with_clock[T: Output](self, output: T) -> T:
+        """Return an output from which a reader can tell its age, even if the robot's clock is not the system's."""
         behind = 0.0 if self.setup.door and self.setup.pace else time.time() - self.now()  # The node shares its pace.
-        return (structs.replace(output, clock_behind=behind) if abs(behind) > SMALLEST_STEP_S else output).line()
+        return changed(output, clock_behind=behind) if abs(behind) > SMALLEST_STEP_S else output
 
     def _publish_prediction(self, prediction: Prediction) -> None:
-        line = self._write_line(prediction)
+        prediction = self._with_clock(prediction)
+        line = prediction.line()
         if isinstance(self.local, LocalSession):
             self.local.control(line)
         if not self.setup.predict_rate:
             return
         self.out.write(line)
         if self.local is not None:
-            self.local.prediction(line)
+            self.local.publish_prediction(prediction, line)
 
     def _take(self, line: bytes) -> None:
         if not self.lines.put(line):

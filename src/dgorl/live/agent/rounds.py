@@ -184,7 +184,7 @@ class AgentInRounds(Agent):
             def together(team: TeamNow) -> TeamNow:
                 return replace(team, merged=tuple(state if each is ended.state else each for each in team.merged))
 
-            report = msgspec.structs.replace(self._report(stamp, override=together), rounds=rounds)
+            report = replace(self._report(stamp, override=together), rounds=rounds)
         else:
             report = self._report(stamp)
         self._send_telemetry(report, now)

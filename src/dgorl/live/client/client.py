@@ -19,7 +19,7 @@ from dgorl.live.agent.sensor_lines import Carried, line_of
 from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.client.outbox import Outbox
 from dgorl.live.client.remote import RemoteAgent
-from dgorl.live.telemetry.report import ErrorLine
+from dgorl.live.telemetry.report import ErrorLine, Output, Prediction, Report, read_output
 from dgorl.live.transport.zenoh import NetworkError
 from dgorl.measurements import Measurement, valid_name
 from dgorl.protocol.bundles.bundle import Moved
@@ -125,7 +125,7 @@ class Client:
     def _serve(self, agent: RemoteAgent) -> None:
         """Exchange lines until the client is closed. An open session reconnects by itself."""
         agent.listen("estimate", self._take_update)
-        agent.listen("control", partial(self._take, self._newest.take_prediction))
+        agent.listen("control", partial(self._take, Prediction, self._newest.take_prediction))
         agent.listen("errors", self._take_error)
         opened_at = time.monotonic()
         is_last = False
@@ -138,12 +138,12 @@ class Client:
 
     def _take_update(self, line: bytes) -> None:
         self._outbox.note_update()
-        self._take(self._newest.take_update, line)
+        self._take(Report, self._newest.take_update, line)
 
-    def _take(self, take: Callable[[bytes], None], line: bytes) -> None:
+    def _take[T: Output](self, kind: type[T], take: Callable[[T], None], line: bytes) -> None:
         self._heard_at = time.monotonic()
         try:
-            take(line)
+            take(read_output(kind, line))
         except DgorlError as error:
             if str(error) not in self.errors:
                 self.errors.append(str(error))

@@ -1,4 +1,4 @@
-"""Keeps the newest of an agent's lines as an ``Estimate`` that knows its age."""
+"""Keeps the newest of an agent's outputs as an ``Estimate`` that knows its age."""
 
 import threading
 import time
@@ -6,13 +6,11 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from dgorl.estimate import Estimate
-from dgorl.live.telemetry.written import read_line_at
+from dgorl.live.telemetry.report import OF_UPDATES, Prediction, Report
 from dgorl.runtime.deferred import changed
 
 OUTDATED_S = 1.0
 """An estimate that has stayed for this long yields to any other, because the clock may have been set back."""
-_OF_UPDATES = ("rejected", "clocks", "calibration", "faults")
-"""Prediction lines lack these fields."""
 
 
 class _Received(NamedTuple):
@@ -22,10 +20,7 @@ class _Received(NamedTuple):
 
 
 class NewestEstimate:
-    """Any thread may use it. The methods that take a line raise DgorlError if that holds no estimate.
-
-    ``now`` returns the time in seconds by which the robot dates its measurements.
-    """
+    """Any thread may use it. ``now`` returns the time in seconds by which the robot dates its measurements."""
 
     def __init__(self, now: Callable[[], float] = time.time) -> None:
         self._now = now
@@ -33,19 +28,19 @@ class NewestEstimate:
         self._newest: _Received | None = None
         self._taking = threading.Lock()
 
-    def take_update(self, line: bytes) -> None:
-        """Take an estimate line."""
-        estimate = read_line_at(line, self._now())
+    def take_update(self, report: Report) -> None:
+        """Take the output of an update."""
+        estimate = report.as_estimate(self._now())
         if estimate.calibration is None and self._update is not None:  # Only every tenth line has it.
             estimate = changed(estimate, calibration=self._update.calibration)
         self._update = estimate
         self._offer(estimate)
 
-    def take_prediction(self, line: bytes) -> None:
-        """Take a prediction line."""
-        estimate = read_line_at(line, self._now())
+    def take_prediction(self, prediction: Prediction) -> None:
+        """Take a prediction."""
+        estimate = prediction.as_estimate(self._now())
         if (update := self._update) is not None:
-            estimate = changed(estimate, **{name: getattr(update, name) for name in _OF_UPDATES})
+            estimate = changed(estimate, **{name: getattr(update, name) for name in OF_UPDATES})
         self._offer(estimate)
 
     def get(self) -> Estimate | None:

@@ -113,7 +113,7 @@ class Gossip:
 
     def receive(self, channel: str, sender: str, payload: bytes, now: float) -> Reaction:
         """Process a message that arrived at ``now`` seconds under the unverified name ``sender``. Never raises."""
-        if channel in ("estimate", "details"):
+        if channel == "estimate":
             return Reaction()
         try:
             message = self._ingress.open(channel, sender, payload, now)

@@ -1,8 +1,8 @@
 """Join a robot's ROS 2 inputs and outputs to its agent.
 
 The agent runs in the same process (:attr:`dgorl.live.agent.process.Setup.door`) or in another one
-(:mod:`dgorl.live.client.remote`). In both cases it takes and produces JSON lines. Discovery and publishing have their
-own threads, so that a slow network never delays the agent.
+(:mod:`dgorl.live.client.remote`). Discovery and publishing have their own threads, so
+that a slow network never delays the agent.
 """
 
 import logging
@@ -22,8 +22,7 @@ from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings, ros_name
-from dgorl.live.telemetry.report import Prediction, Report, read_prediction, read_report
-from dgorl.live.telemetry.written import read_estimate
+from dgorl.live.telemetry.report import Prediction, Report, read_output
 from dgorl.measurements import WORLD
 
 DISCOVERY_PERIOD_S = 0.3
@@ -89,14 +88,17 @@ class Bridge:
             thread.start()
 
     def estimate(self, line: bytes) -> None:
-        """Queue one of the agent's estimates for publishing. This never blocks.
+        """Take an estimate line of an agent in another process. Raises DgorlError if that agent is not supported."""
+        self.publish_report(read_output(Report, line), line)
 
-        Raises DgorlError for the line of an agent that is not supported.
-        """
-        read_estimate(line)
-        report = read_report(line)
+    def prediction(self, line: bytes) -> None:
+        """Take a prediction line of an agent in another process. Raises DgorlError if that agent is not supported."""
+        self.publish_prediction(read_output(Prediction, line), line)
+
+    def publish_report(self, report: Report, line: bytes) -> None:
+        """Queue one of the agent's estimates for publishing. This never blocks."""
         if self._guard is not None:
-            self._guard.take_update(line)
+            self._guard.take_update(report)
         if not self._known_peers.issuperset(names := [*report.peers, *report.present]):
             self._known_peers.update(names)
             self._has_new_peer.set()
@@ -105,11 +107,11 @@ class Bridge:
         self._reports.append(report)
         self._has_output.set()
 
-    def prediction(self, line: bytes) -> None:
+    def publish_prediction(self, prediction: Prediction, line: bytes) -> None:
         """Queue a prediction for publishing. It replaces one that is still waiting, and never blocks."""
         if self._guard is not None:
-            self._guard.take_prediction(line)
-        self._predictions.append(read_prediction(line))
+            self._guard.take_prediction(prediction)
+        self._predictions.append(prediction)
         self._has_output.set()
 
     def error(self, line: bytes) -> None:

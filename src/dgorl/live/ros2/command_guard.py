@@ -12,6 +12,7 @@ from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings
+from dgorl.live.telemetry.report import Prediction, Report, read_output
 
 REASON = "std_msgs/msg/String"
 COMMAND_TIMEOUT_S = 0.5
@@ -50,13 +51,13 @@ class CommandGuard:
             self._topics.assume_types()
         self.discover()
 
-    def take_update(self, line: bytes) -> None:
-        """Take an estimate line of the agent."""
-        self._newest.take_update(line)
+    def take_update(self, update: Report | bytes) -> None:
+        """Take the agent's output of an update, or its line."""
+        self._newest.take_update(read_output(Report, update) if isinstance(update, bytes) else update)
 
-    def take_prediction(self, line: bytes) -> None:
-        """Take a prediction line of the agent."""
-        self._newest.take_prediction(line)
+    def take_prediction(self, prediction: Prediction) -> None:
+        """Take a prediction of the agent."""
+        self._newest.take_prediction(prediction)
 
     def discover(self) -> None:
         """Follow the message types of the controller and the base. Only one thread may call this, regularly."""

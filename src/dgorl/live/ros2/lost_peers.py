@@ -11,7 +11,6 @@ from dgorl.estimate import PeerEstimate, ReasonCode, Status, data_age
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.ros2.messages import LOCATED
 from dgorl.live.ros2.obstacles import REACH_M
-from dgorl.live.telemetry.report import Pose
 from dgorl.se2 import Array
 
 SILENT_S = 1.2
@@ -22,6 +21,8 @@ BRAKING_SIGMA_M, DRIFT_SHARE, LARGEST_SIGMA_M = 0.2, 0.02, 0.4
 At that limit, the 95 % region has a radius of 1 m.
 """
 _ROUNDING_S = 0.01
+
+Pose = tuple[float, float, float]
 
 
 class _Sighting(NamedTuple):

@@ -2,10 +2,10 @@
 
 import threading
 
+from dgorl.estimate import Maneuver
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import Move
 
 
 class ManeuverTopic:
@@ -24,7 +24,7 @@ class ManeuverTopic:
         node.advertise(topic, messages.VELOCITY)
         node.stop_at_end(topic)
 
-    def publish(self, stamp: float, move: Move | None) -> None:
+    def publish(self, stamp: float, move: Maneuver | None) -> None:
         """Publish the maneuver of an estimate at ``stamp`` seconds. Without one, end the last."""
         with self._lock:
             if move is None:
@@ -41,8 +41,8 @@ class ManeuverTopic:
 
     def _stop(self) -> None:
         if self._ends_at is not None:
-            self._send(self._now(), Move(0.0, 0.0, 0.0))
+            self._send(self._now(), Maneuver(0.0, 0.0, 0.0))
             self._ends_at = None
 
-    def _send(self, stamp: float, move: Move) -> None:
+    def _send(self, stamp: float, move: Maneuver) -> None:
         self._node.publish(self._topic, messages.maneuver(messages.header(stamp, self._frame), move))

@@ -4,8 +4,6 @@ import threading
 from enum import StrEnum
 from math import inf
 
-import numpy as np
-
 from dgorl import se2
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.drive_permit import PermitPublisher
@@ -166,8 +164,7 @@ class MapOutputs:
         _, stamp, T_map_ego = pose.origin
         covariance = self._covariance(pose, now)
         header = messages.header(stamp + _unseen_seconds(pose, now), self._settings.frames.team)
-        upper = covariance[np.triu_indices(3)].tolist()
-        self._node.publish(self._pose_topic, messages.stamped_pose(header, T_map_ego.tolist(), upper))
+        self._node.publish(self._pose_topic, messages.stamped_pose(header, T_map_ego, covariance))
 
     def _warn_if_stalled(self, now: float) -> None:
         period = self._settings.period

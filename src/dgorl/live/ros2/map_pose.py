@@ -8,12 +8,12 @@ import numpy as np
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
+from dgorl.estimate import WorldVerdict
 from dgorl.estimator.optimization.graph.propagation import move_covariance
 from dgorl.estimator.output.chain import UncertainPose
 from dgorl.live.ros2.messages import UNKNOWN_VARIANCE, noise_rates
 from dgorl.live.ros2.odometry_frames import Travel
 from dgorl.live.ros2.team_transform import OdomOrigin, find_origin
-from dgorl.live.telemetry.report import Verdict
 from dgorl.se2 import Array
 
 STATIONARY = 1e-9
@@ -21,12 +21,11 @@ STATIONARY = 1e-9
 _UNKNOWN = np.diag([UNKNOWN_VARIANCE, UNKNOWN_VARIANCE, pi**2 / 3])
 
 
-def find_world_pose(verdict: Verdict | None) -> UncertainPose | None:
+def find_world_pose(verdict: WorldVerdict | None) -> UncertainPose | None:
     """Return the robot's pose in the world frame, whatever its status, if it has one."""
     if verdict is None or verdict.pose is None:
         return None
-    own = verdict.pose.to_team_pose()
-    return UncertainPose(own.pose, own.tangent_covariance)
+    return UncertainPose(verdict.pose.pose, verdict.pose.tangent_covariance)
 
 
 @dataclass(frozen=True)

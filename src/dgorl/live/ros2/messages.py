@@ -4,15 +4,17 @@ Axes and units follow REP 103.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from math import atan2, cos, hypot, log, sin, sqrt
+from math import atan2, cos, hypot, isfinite, log, sin, sqrt
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from dgorl.configuration import Motion
-from dgorl.estimate import Status, TeamFrameStatus, WorldStatus
-from dgorl.geometry.polar import Polar
+from dgorl.estimate import Maneuver, PeerEstimate, Status, TeamFrameStatus, TeamPose, WorldStatus, polar_of
 from dgorl.io.text import printable
-from dgorl.live.telemetry.report import LATE_S, Move, OwnPose, Peer, Report, Upper, describe_lateness
+from dgorl.live.telemetry.report import LATE_S, Report, describe_lateness
 from dgorl.measurements import WORLD
+from dgorl.se2 import Array
 from dgorl.sensing.faults import FIX, SensorFault
 from dgorl.sensing.height_offsets import USUAL_SIGMA_M
 
@@ -26,8 +28,8 @@ Message = dict[str, Any]
 
 LOCATED = frozenset({Status.POSITION, Status.TRACKED})
 """Poses are published only with these statuses, because a pose message cannot say that it is unreliable."""
-COVARIANCE_INDICES = (0, 1, 5, 7, 11, 35), (0, 6, 30, 7, 31, 35)
-"""The indices of xx, xy, xθ, yy, yθ and θθ in the upper and the lower triangle of ROS's 6 × 6 covariance."""
+PLANAR_AXES = np.ix_((0, 1, 5), (0, 1, 5))
+"""The place of a planar covariance in ROS's 6 × 6 covariance."""
 TWIST_SPAN_S, TWIST_SCALE_SIGMA = 0.3, 0.02
 """A twist is the mean over this many seconds of odometry, whose calibrated scale is uncertain by this share."""
 
@@ -61,36 +63,36 @@ def header(stamp: float, frame: str) -> Message:
     return {"stamp": _time(stamp), "frame_id": frame}
 
 
-def peer_pose(stamped: Message, peer: Peer) -> Message | None:
+def peer_pose(stamped: Message, peer: PeerEstimate) -> Message | None:
     """Return a peer's pose with the header ``stamped``, or None if the peer is not located."""
     if peer.status not in LOCATED or peer.pose is None or peer.covariance is None:
         return None
     return stamped_pose(stamped, peer.pose, peer.covariance)
 
 
-def stamped_pose(stamped: Message, pose: Sequence[float], upper: Sequence[float]) -> Message:
-    """Return a geometry_msgs/PoseWithCovarianceStamped for a planar pose and the upper triangle of its covariance."""
-    return {"header": stamped, "pose": _with_covariance(pose, upper)}
+def stamped_pose(stamped: Message, pose: Iterable[float], covariance: Array) -> Message:
+    """Return a geometry_msgs/PoseWithCovarianceStamped for a planar pose and its covariance (3, 3)."""
+    return {"header": stamped, "pose": _with_covariance(pose, covariance)}
 
 
 def odometry(
-    stamped: Message, child_frame: str, pose: Sequence[float], twist: Sequence[float], covariance: Upper | None = None
+    stamped: Message, child_frame: str, pose: Iterable[float], twist: Iterable[float], covariance: Array | None = None
 ) -> Message:
     """Return a nav_msgs/Odometry with the pose of ``child_frame``, and its twist (vx, vy, omega) in that frame."""
-    located = _with_covariance(pose, covariance or (0.0,) * 6)
+    located = _with_covariance(pose, np.zeros((3, 3)) if covariance is None else covariance)
     return {"header": stamped, "child_frame_id": child_frame, "pose": located, "twist": {"twist": _twist(twist)}}
 
 
-def in_space(located: Message, known: Peer | OwnPose) -> Message:
+def in_space(located: Message, known: PeerEstimate | TeamPose) -> Message:
     """Return a planar geometry_msgs/PoseWithCovariance with the height that is known, and unknown roll and pitch."""
     return with_height(located | {"covariance": with_unknown_axes(located["covariance"])}, known)
 
 
-def with_height(located: Message, known: Peer | OwnPose) -> Message:
+def with_height(located: Message, known: PeerEstimate | TeamPose) -> Message:
     """Return a geometry_msgs/PoseWithCovariance with the z and the variance of a height, if that is known."""
-    if not (isinstance(known.z, float) and isinstance(known.z_sigma, float)):
+    if known.z is None or known.z_sigma is None:
         return located
-    return _with_z(located, known.z, known.z_sigma)
+    return _with_z(located, float(known.z), float(known.z_sigma))
 
 
 def _with_z(located: Message, z: float, sigma: float) -> Message:
@@ -142,36 +144,35 @@ def twist_covariance(twist: Sequence[float], motion: Motion, *, has_gyro: bool) 
     x, y, yaw = (
         rate / TWIST_SPAN_S + (TWIST_SCALE_SIGMA * value) ** 2 for rate, value in zip(rates, twist, strict=True)
     )
-    return _covariance((x, 0.0, 0.0, y, 0.0, yaw))
+    return _covariance(np.diag([x, y, yaw]))
 
 
-def _with_covariance(pose: Sequence[float], upper: Sequence[float]) -> Message:
-    return {"pose": planar_pose(pose), "covariance": _covariance(upper)}
+def _with_covariance(pose: Iterable[float], covariance: Array) -> Message:
+    return {"pose": planar_pose(pose), "covariance": _covariance(covariance)}
 
 
-def _covariance(upper: Sequence[float]) -> list[float]:
-    covariance = [0.0] * 36
-    for indices in COVARIANCE_INDICES:
-        for index, value in zip(indices, upper, strict=True):
-            covariance[index] = value
-    return covariance
+def _covariance(planar: Array) -> list[float]:
+    spatial = np.zeros((6, 6))
+    spatial[PLANAR_AXES] = planar
+    values: list[float] = spatial.ravel().tolist()
+    return values
 
 
-def _twist(twist: Sequence[float]) -> Message:
-    vx, vy, omega = twist
+def _twist(twist: Iterable[float]) -> Message:
+    vx, vy, omega = map(float, twist)
     return {"linear": {"x": vx, "y": vy}, "angular": {"z": omega}}
 
 
-def peer_velocity(stamped: Message, peer: Peer) -> Message | None:
+def peer_velocity(stamped: Message, peer: PeerEstimate) -> Message | None:
     """Return the time derivative of a peer's relative pose, or None if the peer is not located."""
     if peer.status not in LOCATED or peer.velocity is None:
         return None
     return {"header": stamped, "twist": _twist(peer.velocity)}
 
 
-def maneuver(stamped: Message, move: Move) -> Message:
+def maneuver(stamped: Message, move: Maneuver) -> Message:
     """Return the motion that the estimator recommends as a geometry_msgs/TwistStamped with the header ``stamped``."""
-    return {"header": stamped, "twist": {"linear": {"x": move.v}, "angular": {"z": move.omega}}}
+    return {"header": stamped, "twist": {"linear": {"x": float(move.v)}, "angular": {"z": float(move.omega)}}}
 
 
 def status(
@@ -192,7 +193,7 @@ def status(
             "values": _key_values(
                 status=peer.status,
                 probability=f"{peer.probability:.3f}",
-                age="" if peer.age is None else f"{peer.age:.1f}",
+                age=f"{peer.age:.1f}" if isfinite(peer.age) else "",
                 present="yes" if name in report.present else "no",
                 would_help=peer.resolve_by,
                 reason_code=peer.reason_code,
@@ -200,7 +201,7 @@ def status(
                 stalled="yes" if peer.stalled else "no",
                 kept_as_obstacle="yes" if name in lost else "no",
                 measurement_age="" if peer.measurement_age is None else f"{peer.measurement_age:.1f}",
-                **{key: "" if (value := getattr(peer, key)) is None else f"{value:.3f}" for key in Polar._fields},
+                **{key: "" if value is None else f"{value:.3f}" for key, value in polar_of(peer)._asdict().items()},
                 **_maneuver_values(report.maneuvers.get(name)),
             ),
         }
@@ -210,7 +211,7 @@ def status(
     counts = {f"rejected: {reason}": count for reason, count in report.rejected.items()}
     counts |= {f"skipped: {reason}": count for reason, count in skipped.items()}
     own_maneuver = _maneuver_values(report.maneuvers.get(report.robot))
-    frame = TeamFrameStatus.VALID if report.robot == WORLD else report.team_frame_status or TeamFrameStatus.NO_REFERENCE
+    frame = TeamFrameStatus.VALID if report.robot == WORLD else report.team_frame_status
     is_valid = frame is TeamFrameStatus.VALID
     remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
     verdict = report.world_verdict
@@ -271,11 +272,11 @@ def _sensor_name(fault: SensorFault) -> str:
     return f"{fault.sensor}/{fault.robot}" if fault.is_shared else fault.sensor
 
 
-def _frame_values(own: OwnPose | None) -> dict[str, object]:
+def _frame_values(own: TeamPose | None) -> dict[str, object]:
     return {} if own is None else {"team_frame": own.frame, "team_frame_jumps": own.jumps}
 
 
-def _maneuver_values(move: Move | None) -> dict[str, str]:
+def _maneuver_values(move: Maneuver | None) -> dict[str, str]:
     if move is None:
         return {}
     return {f"maneuver_{name}": f"{getattr(move, name):.3f}" for name in ("v", "omega", "duration")}
@@ -300,7 +301,7 @@ def markers(stamped: Message, report: Report, anchors: Mapping[str, Sequence[flo
             hypotheses = [(1.0, peer.pose, peer.covariance)]
         color = COLORS.get(peer.status, (0.5, 0.5, 0.5))
         for rank, (probability, pose, covariance) in enumerate(hypotheses):
-            alpha, (a, b, angle), thin = 0.15 + 0.45 * probability, ellipse(covariance), ELLIPSE_THICKNESS_M
+            alpha, (a, b, angle), thin = 0.15 + 0.45 * float(probability), ellipse(covariance), ELLIPSE_THICKNESS_M
             scale = {"x": max(2 * a, thin), "y": max(2 * b, thin), "z": thin}
             add(
                 f"{name}/ellipse",
@@ -346,9 +347,9 @@ class Ellipse(NamedTuple):
     angle: float
 
 
-def ellipse(covariance: Upper) -> Ellipse:
+def ellipse(covariance: Array) -> Ellipse:
     """Return the ellipse that contains the position with a probability of 95 %."""
-    xx, xy, _, yy, _, _ = covariance
+    (xx, xy, _), (_, yy, _), _ = covariance.tolist()
     mean, spread = (xx + yy) / 2, hypot((xx - yy) / 2, xy)
     a, b = (SIGMAS_FOR_95_PERCENT * sqrt(max(variance, 0.0)) for variance in (mean + spread, mean - spread))
     return Ellipse(a, b, atan2(2 * xy, xx - yy) / 2)
@@ -359,9 +360,9 @@ def _time(seconds: float) -> Message:
     return {"sec": whole, "nanosec": nanoseconds}
 
 
-def planar_pose(pose: Sequence[float], z: float = 0.0) -> Message:
+def planar_pose(pose: Iterable[float], z: float = 0.0) -> Message:
     """Return a geometry_msgs/Pose for (x, y, yaw)."""
-    x, y, yaw = pose
+    x, y, yaw = map(float, pose)
     return {"position": {"x": x, "y": y, "z": z}, "orientation": _quaternion(yaw)}
 
 

@@ -15,7 +15,6 @@ from dgorl import se2
 from dgorl.configuration import Motion
 from dgorl.live.ros2.odometry import LiveTrajectory
 from dgorl.live.ros2.sensors import TopicReader
-from dgorl.live.telemetry.report import Pose
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.transforms import TransformTree
 from dgorl.se2 import Array
@@ -146,7 +145,7 @@ def _interpolate(rows: Array, stamp: float) -> Array:
     return se2.compose(pose, se2.exp(se2.log(se2.between(earlier, pose)) * max(stamp - end, 0.0) / TWIST_SPAN_S))
 
 
-def peer_odom_frame(T_odom_ego: Array, T_ego_peer: Pose, T_peerodom_peer: Array) -> Pose:
+def peer_odom_frame(T_odom_ego: Array, T_ego_peer: Array, T_peerodom_peer: Array) -> tuple[float, float, float]:
     """Return ``T_odom_peerodom``, the pose of a peer's ``odom`` frame in the ego robot's ``odom`` frame."""
     x, y, yaw = se2.compose(se2.compose(T_odom_ego, T_ego_peer), se2.inverse(T_peerodom_peer)).tolist()
     return x, y, yaw

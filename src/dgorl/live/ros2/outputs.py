@@ -2,10 +2,7 @@
 
 from math import inf
 
-import numpy as np
-from msgspec.structs import replace
-
-from dgorl.estimate import Status, TeamFrameStatus
+from dgorl.estimate import PeerEstimate, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.chain import UncertainPose
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
@@ -19,16 +16,9 @@ from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.odometry_frames import CLOCK_STEP_S, peer_odom_frame
 from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
-from dgorl.live.telemetry.report import (
-    OwnPose,
-    Peer,
-    Prediction,
-    Report,
-    estimates_of,
-    with_lateness,
-    without_expired,
-)
+from dgorl.live.telemetry.report import Output, Prediction, Report
 from dgorl.measurements import WORLD
+from dgorl.runtime.deferred import changed
 from dgorl.sensing.lifts import Change
 
 ROBOT_TOPICS = {
@@ -69,13 +59,13 @@ class Outputs:
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""
-        report = with_lateness(report, self._settings.now())
+        report = report.published_at(self._settings.now())
         if self._is_provisional(report.team_pose):
-            report = replace(report, team_pose=None, team_frame_status=TeamFrameStatus.NO_REFERENCE)
+            report = changed(report, team_pose=None, _frame_loss=TeamFrameStatus.NO_REFERENCE)
         further_entries = [] if self.map_outputs is None else self.map_outputs.take(report)
         world_pose = find_world_pose(report.world_verdict) if self._settings.is_localizer else None
-        report = replace(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
-        report = without_expired(report, self._settings.now())
+        report = changed(report, peers={name: peer for name, peer in report.peers.items() if name != WORLD})
+        report = report.without_expired(self._settings.now())
         header = messages.header(report.stamp, self._frame)
         self._publish_maneuver(report)
         for name, peer in report.peers.items():
@@ -93,7 +83,7 @@ class Outputs:
 
     def publish_prediction(self, prediction: Prediction) -> None:
         """Publish the predicted pose of each located peer and of this robot, and its suggested motion."""
-        self._publish_maneuver(without_expired(prediction, self._settings.now()))
+        self._publish_maneuver(prediction.without_expired(self._settings.now()))
         header = messages.header(prediction.stamp, self._frame)
         for name, peer in prediction.peers.items():
             if name != WORLD:
@@ -113,18 +103,18 @@ class Outputs:
         if self.map_outputs is not None:
             self.map_outputs.note_kidnapping(is_carried=change.is_carried)
 
-    def _is_provisional(self, own: OwnPose | None) -> bool:
+    def _is_provisional(self, own: TeamPose | None) -> bool:
         """Return whether a pose is in the frame that the team uses only until its fixes begin."""
         return self._settings.expects_fixes and own is not None and own.frame != WORLD
 
-    def _peer_pose(self, header: messages.Message, peer: Peer) -> messages.Message | None:
+    def _peer_pose(self, header: messages.Message, peer: PeerEstimate) -> messages.Message | None:
         message = messages.peer_pose(header, peer)
         if message is not None:
             complete = messages.in_space if self._settings.is_among_anchors else messages.with_height
             message["pose"] = complete(message["pose"], peer)
         return message
 
-    def _publish_maneuver(self, line: Report | Prediction) -> None:
+    def _publish_maneuver(self, line: Output) -> None:
         self.maneuver.publish(line.stamp, line.maneuvers.get(self._settings.robot))
 
     def _publish_team_pose(self, report: Report) -> None:
@@ -136,9 +126,9 @@ class Outputs:
         if not settings.team_tf or settings.is_localizer or not self.team_transform.claim():
             return
         if (T_odom_ego := self._inputs.odometry_pose(report.robot, report.stamp)) is not None:
-            self.team_transform.publish(find_origin(np.array(own.pose), T_odom_ego, report.stamp), report.updated)
+            self.team_transform.publish(find_origin(own.pose, T_odom_ego, report.stamp), report.updated)
 
-    def _publish_team_odometry(self, line: Report | Prediction) -> None:
+    def _publish_team_odometry(self, line: Output) -> None:
         """Publish the robot's pose in the team frame, unless a prediction has already described a later time."""
         settings, own = self._settings, line.team_pose
         # Only the clock shows that it was set back, because an overloaded agent's estimate can have any age.
@@ -161,7 +151,7 @@ class Outputs:
     def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: UncertainPose | None) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
         robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
-        peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, estimates_of(robots))
+        peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, robots)
         if world_pose is not None:
             peers = [place_on_map(peer, world_pose.tangent) for peer in peers]
         points = obstacles.obstacle_points(peers, self._settings.permit.peer_radius)
@@ -201,7 +191,7 @@ class Outputs:
 
     def _find_odom_height(self, report: Report, name: str) -> float:
         """Return the z of a peer's ``odom`` frame that puts its body at its height, or 0 if that is unknown."""
-        if not isinstance(z := report.peers[name].z, float):
+        if (z := report.peers[name].z) is None:
             return 0.0
         own, peers = (self._inputs.odometry_height(robot, report.stamp) for robot in (report.robot, name))
-        return own + z - peers
+        return float(own + z - peers)

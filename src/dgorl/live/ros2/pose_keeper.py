@@ -8,9 +8,9 @@ import numpy as np
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.configuration import Motion
+from dgorl.estimate import TeamPose
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.map_pose import MapPose
-from dgorl.live.telemetry.report import OwnPose
 from dgorl.se2 import Array
 
 VARIANCE_MARGIN = 1.5
@@ -43,7 +43,7 @@ class PoseKeeper:
         offset = _offset(self._kept, self._refused)
         return replace(self._kept, tangent=_tangent_in(self._kept, self._refused) + np.outer(offset, offset))
 
-    def offer(self, estimate: MapPose, valid: OwnPose | None, moved_at: float) -> bool:
+    def offer(self, estimate: MapPose, valid: TeamPose | None, moved_at: float) -> bool:
         """Return whether an estimate replaces the pose.
 
         ``valid`` is its team pose unless that is withheld. ``moved_at`` is the time of the last kidnapping in seconds.

@@ -15,14 +15,13 @@ from dgorl.estimate import WorldStatus
 from dgorl.live.gossip.ingress import MessageStamps
 from dgorl.live.gossip.messages import Digest
 from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
-from dgorl.live.telemetry.details import Details, read_details, with_details
-from dgorl.live.telemetry.telemetry import Telemetry, check_head, read_telemetry
-from dgorl.live.transport.transport import DETAILS, TELEMETRY, Bucket, Received
+from dgorl.live.telemetry.telemetry import Bulletin, Telemetry, check_head, read_telemetry
+from dgorl.live.transport.transport import TELEMETRY, Bucket, Received
 from dgorl.measurements import valid_agent_name
 from dgorl.protocol.bundles.envelope import Reason, Rejected, decode, unwrap, verify
 from dgorl.protocol.bundles.keys import Roster
 from dgorl.protocol.bundles.wire import LIMITS
-from dgorl.sensing.faults import SensorFault, wrong_fixes
+from dgorl.sensing.faults import FIX, SensorFault, wrong_fixes
 
 MESSAGES_PER_SECOND = 40.0
 """The rate limit for each sender. Bursts of twice this number are accepted."""
@@ -40,7 +39,7 @@ _digests = msgspec.msgpack.Decoder(Digest)
 
 @dataclass
 class Seen:
-    """Everything that a monitor has received from one robot. A bulletin is one telemetry message.
+    """Everything that a monitor has received from one robot.
 
     ``first`` and ``last_seen`` are the arrival times of the first and latest message on the monitor's clock.
     ``began`` holds the first bulletin of each epoch. ``returns`` counts changes to a new epoch.
@@ -61,8 +60,8 @@ class Seen:
     configuration: bytes | None = None
     digest: Digest | None = None
     began: dict[int, Telemetry] = field(default_factory=dict)
-    bulletin: Telemetry | None = None
-    recent_bulletins: tuple[Telemetry, ...] = ()
+    latest: Telemetry | None = None
+    recent: tuple[Telemetry, ...] = ()
     """The telemetry messages of the last 5 s, from all of the robot's epochs."""
     bulletin_at: float = -inf
     """The arrival time of the latest telemetry message in seconds."""
@@ -90,7 +89,7 @@ class Seen:
     @property
     def rejects(self) -> list[str]:
         """The reasons for which the robot recently rejected data, if they indicate two machines with one name."""
-        counts = [bulletin.rejected for bulletin in self.recent_bulletins if bulletin.epoch == self.epoch]
+        counts = [each.report.rejected for each in self.recent if each.bulletin.epoch == self.epoch]
         grown = [reason for reason, count in counts[-1].items() if count > counts[0].get(reason, 0)] if counts else []
         return [reason for reason in grown if reason.partition(": ")[0] in (Reason.ENDED, Reason.CONFLICT)]
 
@@ -112,30 +111,29 @@ class Observer:
         self.strangers: Counter[str] = Counter()
         self.nameless = 0
         self._inbound = {robot: Bucket(MESSAGES_PER_SECOND, 2 * MESSAGES_PER_SECOND) for robot in roster.robots}
-        self._details: dict[str, Details] = {}
-        self._stamps = {(robot, kind): MessageStamps() for robot in roster.robots for kind in (Digest, Telemetry)}
+        self._stamps = {(robot, kind): MessageStamps() for robot in roster.robots for kind in (Digest, Bulletin)}
 
     def silent_radios(self, now: float) -> list[str]:
         """Return the robots and beacons whose radios a running agent reports as silent."""
-        bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
-        return sorted({name for bulletin in bulletins for name in bulletin.silent_radios})
+        return sorted({fault.robot for each in self._running(now) for fault in each.report.faults if fault.is_silence})
 
     def site_maps(self, now: float) -> dict[str, str]:
         """Return the hash of the site map that each running agent has last reported."""
-        bulletins = (each for seen in self.robots.values() if seen.live(now) for each in seen.recent_bulletins)
-        return {each.robot: each.site_map for each in bulletins if each.site_map is not None}
+        return {each.bulletin.robot: each.bulletin.site_map for each in self._running(now)}
 
     def wrong_fixes(self, now: float) -> list[SensorFault]:
         """Return a fault for each robot whose fixes a running agent reports as wrong."""
-        bulletins = [seen.bulletin for seen in self.robots.values() if seen.bulletin and seen.live(now)]
-        found = {name: since for bulletin in bulletins for name, since in bulletin.wrong_fixes.items()}
+        faults = (fault for each in self._running(now) for fault in each.report.faults if fault.sensor == FIX)
+        found = {fault.robot: round(fault.since, 1) for fault in faults}
         return [wrong_fixes(name, since) for name, since in sorted(found.items())]
 
     def stopped(self, now: float) -> dict[str, WorldStatus]:
         """Return the status of each running robot that has a world frame, but must not drive on its pose."""
-        bulletins = (each for seen in self.robots.values() if seen.live(now) for each in seen.recent_bulletins)
-        statuses = {each.robot: each.world_status for each in bulletins if each.world_status is not None}
-        return {robot: status for robot, status in sorted(statuses.items()) if status is not WorldStatus.USABLE}
+        verdicts = sorted((each.bulletin.robot, each.report.world_verdict) for each in self._running(now))
+        return {robot: each.status for robot, each in verdicts if each and each.status is not WorldStatus.USABLE}
+
+    def _running(self, now: float) -> list[Telemetry]:
+        return [seen.latest for seen in self.robots.values() if seen.latest is not None and seen.live(now)]
 
     def is_file_stale(self, own_hash: bytes, now: float) -> bool:
         """Return whether all running agents share one team file, which is not the observer's."""
@@ -161,14 +159,11 @@ class Observer:
     def _take(self, seen: Seen, message: Received) -> None:
         if not self._inbound[seen.robot].take(1.0, message.at):
             raise Rejected(Reason.RATE)
-        decoded: Digest | Telemetry
+        decoded: Digest | Bulletin
+        telemetry = None
         if message.channel == TELEMETRY:
-            decoded = with_details(
-                read_telemetry(message.payload, seen.robot, self._roster), self._details.get(seen.robot)
-            )
-        elif message.channel == DETAILS:
-            self._details[seen.robot] = read_details(message.payload, seen.robot, self._roster)
-            return
+            telemetry = read_telemetry(message.payload, seen.robot, self._roster)
+            decoded = telemetry.bulletin
         elif message.channel == "digest":
             decoded = read_digest(message.payload, seen.robot, self._roster)
         else:
@@ -180,7 +175,7 @@ class Observer:
         stamps = self._stamps[seen.robot, type(decoded)]
         stamps.check(decoded.epoch, decoded.stamp)
         stamps.mark(decoded.epoch, decoded.stamp)
-        _remember(seen, decoded, message.at)
+        _remember(seen, decoded, telemetry, message.at)
 
 
 def read_digest(payload: bytes, sender: str, roster: Roster) -> Digest:
@@ -207,13 +202,13 @@ def _in_new_epoch(seen: Seen, epoch: int, at: float) -> Seen:
         turned=at if again else seen.turned,
         epochs=epochs,
         began={known: bulletin for known, bulletin in seen.began.items() if known in epochs},
-        recent_bulletins=seen.recent_bulletins,
+        recent=seen.recent,
         rejected=seen.rejected,
         details=seen.details,
     )
 
 
-def _remember(seen: Seen, decoded: Digest | Telemetry, at: float) -> None:
+def _remember(seen: Seen, decoded: Digest | Bulletin, telemetry: Telemetry | None, at: float) -> None:
     seen.first, seen.last_seen = min(seen.first, at), max(seen.last_seen, at)
     seen._ahead.append(decoded.stamp - at)
     if decoded.stamp > seen.stamp:
@@ -221,10 +216,7 @@ def _remember(seen: Seen, decoded: Digest | Telemetry, at: float) -> None:
     if isinstance(decoded, Digest):
         if seen.digest is None or decoded.stamp > seen.digest.stamp:
             seen.digest = decoded
-    elif seen.bulletin is None or decoded.stamp > seen.bulletin.stamp:
-        seen.began.setdefault(decoded.epoch, decoded)
-        seen.bulletin, seen.bulletin_at = decoded, at
-        seen.recent_bulletins = (
-            *(each for each in seen.recent_bulletins if each.stamp >= decoded.stamp - RECENT_S),
-            decoded,
-        )
+    elif telemetry is not None and (seen.latest is None or decoded.stamp > seen.latest.bulletin.stamp):
+        seen.began.setdefault(decoded.epoch, telemetry)
+        seen.latest, seen.bulletin_at = telemetry, at
+        seen.recent = (*(each for each in seen.recent if each.bulletin.stamp >= decoded.stamp - RECENT_S), telemetry)

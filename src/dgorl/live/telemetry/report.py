@@ -1,180 +1,41 @@
-"""The JSON lines that an agent writes, and their conversion to and from estimates."""
+"""The lines that an agent writes. Each is an estimate with further fields, and has its written form."""
 
 from collections.abc import Mapping
-from math import inf, isfinite
+from dataclasses import dataclass, field, fields, replace
+from typing import Any, Literal, Self
 
 import msgspec
-import numpy as np
 
-from dgorl.drive_permit import Permit
-from dgorl.estimate import (
-    Estimate,
-    LearnedParameter,
-    PeerEstimate,
-    PeerHypothesis,
-    ReasonCode,
-    Status,
-    TeamCalibration,
-    TeamFrameStatus,
-    TeamPose,
-    Witness,
-    WorldCandidate,
-    WorldStatus,
-    WorldVerdict,
-    polar_of,
-)
+from dgorl.errors import DgorlError
+from dgorl.estimate import ESTIMATE_RULES, Estimate, build_estimate
+from dgorl.io.written_form import define_form, read_json, write_json
 from dgorl.measurements import WORLD
-from dgorl.se2 import Array
-from dgorl.sensing.faults import SensorFault
+from dgorl.runtime.deferred import changed
 
-Pose = tuple[float, float, float]
-"""x and y in meters, and theta in radians."""
-Upper = tuple[float, float, float, float, float, float]
-"""The upper triangle of a covariance: xx, xy, xt, yy, yt, tt."""
-_UPPER = np.triu_indices(3)
 LATE_S = 1.0
 """An estimate whose ``lateness`` exceeds this many seconds is too old to steer on."""
+OF_UPDATES = ("rejected", "clocks", "calibration", "faults")
+"""A prediction's line lacks these fields, which stay as they were in the last update."""
 
 
-class Hypothesis(msgspec.Struct, frozen=True):
-    """One pose hypothesis of an ambiguous peer."""
-
-    probability: float
-    pose: Pose
-    covariance: Upper
-    tangent_covariance: Upper | None = None
-
-
-class Peer(msgspec.Struct, frozen=True):
-    """The estimate of one peer in an agent's JSON output, with the fields of :class:`dgorl.PeerEstimate`.
-
-    ``age`` is null if nothing was received from the peer. ``z`` and ``z_sigma`` are omitted without height
-    measurements.
-    """
-
-    pose: Pose | None
-    covariance: Upper | None
-    status: Status
-    probability: float
-    age: float | None
-    reason: str
-    resolve_by: str
-    hypotheses: tuple[Hypothesis, ...] = ()
-    tangent_covariance: Upper | None = None
-    z: float | msgspec.UnsetType = msgspec.UNSET
-    z_sigma: float | msgspec.UnsetType = msgspec.UNSET
-    velocity: tuple[float, float, float] | None = None
-    reason_code: ReasonCode = ReasonCode.NONE
-    jumps: int = 0
-    measurement_age: float | None = None
-    distance: float | None = None
-    distance_sigma: float | None = None
-    bearing: float | None = None
-    bearing_sigma: float | None = None
-    range_bounds: tuple[float, float] | None = None
-    stalled: bool = False
-
-
-class OwnPose(msgspec.Struct, frozen=True):
-    """The robot's pose in the team frame in an agent's JSON output, with the fields of :class:`dgorl.TeamPose`."""
-
-    frame: str
-    pose: Pose
-    covariance: Upper
-    tangent_covariance: Upper
-    jumps: int
-    propagated_by: str | None = None
-    z: float | msgspec.UnsetType = msgspec.UNSET
-    """The height above the ground plane in meters. It and its standard deviation are omitted if it is unknown."""
-    z_sigma: float | msgspec.UnsetType = msgspec.UNSET
-
-    def to_team_pose(self) -> TeamPose:
-        """Convert the pose from its JSON form."""
-        covariances = _matrix(self.covariance), _matrix(self.tangent_covariance)
-        z, z_sigma = (None if each is msgspec.UNSET else each for each in (self.z, self.z_sigma))
-        return TeamPose(self.frame, np.array(self.pose), *covariances, self.jumps, self.propagated_by, z, z_sigma)
-
-
-class Candidate(msgspec.Struct, frozen=True):
-    """A possible world pose in the JSON output, with the fields of :class:`dgorl.WorldCandidate`."""
-
-    probability: float
-    pose: Pose
-    covariance: Upper
-
-    def to_world_candidate(self) -> WorldCandidate:
-        """Convert the candidate from its JSON form."""
-        return WorldCandidate(self.probability, np.array(self.pose), _matrix(self.covariance))
-
-
-class Verdict(msgspec.Struct, frozen=True):
-    """The verdict on the robot's world pose in the JSON output, with the fields of :class:`dgorl.WorldVerdict`."""
-
-    status: WorldStatus
-    pose: OwnPose | None
-    jumps: int
-    support: dict[Witness, float] = {}
-    objections: tuple[Witness, ...] = ()
-    reason: str = ""
-    resolve_by: str = ""
-    candidates: tuple[Candidate, ...] = ()
-
-
-class Clock(msgspec.Struct, frozen=True):
-    """The estimate of a robot's clock. Its time plus ``offset`` seconds is the time that the team shares.
-
-    ``sigma`` is the standard deviation of the offset in seconds, and ``drift`` its rate of change in s/s.
-    """
-
-    offset: float
-    drift: float
-    sigma: float
-
-
-class Sensors(msgspec.Struct, frozen=True):
-    """The estimated calibration parameters and noise levels of the team's sensors, in an agent's JSON output.
-
-    ``stamp`` is the time at which they were computed, in seconds on the robot's clock.
-    """
-
-    stamp: float
-    parameters: tuple[LearnedParameter, ...]
-    noise: tuple[LearnedParameter, ...]
-
-
-class Move(msgspec.Struct, frozen=True):
-    """A motion that the estimator recommends: ``v`` in m/s and ``omega`` in rad/s for ``duration`` seconds."""
-
-    v: float
-    omega: float
-    duration: float
-
-
-class Fresh(msgspec.Struct, frozen=True):
-    """The newest measurements of one robot in the JSON output, with the fields of :class:`dgorl.FreshData`."""
-
-    ranges: tuple[tuple[float, float], ...]
-    lever_arm: float
-    twist: tuple[float, float, float] | None
-    twist_age: float
-
-
-class TrafficTotals(msgspec.Struct, frozen=True):
+@dataclass(frozen=True)
+class TrafficTotals:
     """The messages and payload bytes that an agent has sent and received since it started.
 
-    ``wire_bytes`` counts every copy and header that was sent. It is null if the system does not report it.
+    ``wire_bytes`` counts every copy and header that was sent. It is None if the system does not report it.
     """
 
-    sent_messages: int
-    sent_bytes: int
-    received_messages: int
-    received_bytes: int
-    dropped: int
-    wire_bytes: int | None
-    bundles: int
+    sent_messages: int = 0
+    sent_bytes: int = 0
+    received_messages: int = 0
+    received_bytes: int = 0
+    dropped: int = 0
+    wire_bytes: int | None = None
+    bundles: int = 0
 
 
-class Rounds(msgspec.Struct, frozen=True):
+@dataclass(frozen=True)
+class Rounds:
     """A robot's statistics of one distributed optimization among ``robots``.
 
     ``made`` is the number of rounds that the robot ran, and ``heard`` lists, for each round, the robots whose messages
@@ -190,93 +51,126 @@ class Rounds(msgspec.Struct, frozen=True):
     heard: tuple[tuple[str, ...], ...]
 
 
-class Report(msgspec.Struct, frozen=True, tag_field="type", tag="estimate"):
-    """The estimate line of ``robot`` for the time ``stamp``, in seconds on its own clock.
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Output(Estimate):
+    """An estimate as an agent publishes it. ``robot`` is the agent's name, and ``stamp`` is on its own clock."""
 
-    ``data`` lists the bundles that were used, and ``present`` the robots on the network. ``clocks`` is filled with
-    ``clock: estimated``. ``rejected`` counts unused data by reason since startup, and ``losses`` gives each neighbor's
-    loss rate. ``tick_s`` is the CPU time of the update in seconds.
-
-    ``final`` marks the last line before the agent exits. ``calibration`` is set in the first line after each
-    checkpoint, and ``rounds`` only after a distributed optimization. ``faults`` are those of the robot's own sensors.
-    """
-
-    robot: str
-    stamp: float
-    peers: dict[str, Peer]
-    data: str
-    present: tuple[str, ...]
-    clocks: dict[str, Clock]
-    traffic: TrafficTotals
-    rejected: dict[str, int]
-    tick_s: float
-    final: bool = False
-    calibration: Sensors | None = None
-    losses: dict[str, float] = {}
-    rounds: Rounds | msgspec.UnsetType = msgspec.UNSET
-    maneuvers: dict[str, Move] = {}
-    faults: tuple[SensorFault, ...] = ()
-    team_pose: OwnPose | None = None
-    twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
-    delay: float = 0.0
-    """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
-    team_frame_status: TeamFrameStatus | None = None
-    """Whether there is a ``team_pose``, or why not. It is null for the gateway."""
-    dead_reckoning: Pose = (0.0, 0.0, 0.0)
-    """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
-    frame: str | msgspec.UnsetType = msgspec.UNSET
-    """It is ``world`` if the peers are tags in the world frame, and omitted if they are in the robot's own."""
-    stalled: bool = False
+    frame: str | None = None
+    """It is ``world`` if the peers are tags in the world frame, and None if they are in the robot's own."""
     overloaded: bool = False
     """Whether the agent lacks the CPU time for all of its updates."""
+    clock_behind: float | None = None
+    """The seconds by which the robot's clock is behind the system clock, unless the two agree."""
+
+    def __bool__(self) -> bool:
+        return True  # A mapping without peers would count as none.
+
+    @classmethod
+    def of(cls, estimate: Estimate, **values: Any) -> Self:
+        """Return an estimate with further or other values. It keeps no hold on the estimator's state."""
+        return build_estimate(cls, **(_values_of(estimate) | {"formation": None} | values))
+
+    def as_estimate(self, now: float | None = None) -> Estimate:
+        """Return the estimate alone, with its age at ``now`` seconds on the system clock, or else as it was written."""
+        waited = 0.0 if now is None else now - (self.clock_behind or 0.0) - self.stamp
+        values = _values_of(self)
+        values.update(robot=self.frame or self.robot, age=max(self._written_age, waited))
+        return build_estimate(Estimate, **values)
+
+    def line(self) -> bytes:
+        """Return the JSON line without a line break."""
+        return write_json(self)
+
+    def without_expired(self, now: float) -> Self:
+        """Return the output without the maneuvers that have expired by ``now`` seconds, while it was waiting."""
+        valid = {name: each for name, each in self.maneuvers.items() if now < self.stamp + each.duration}
+        return self if len(valid) == len(self.maneuvers) else changed(self, maneuvers=valid)
+
+    @property
+    def _written_age(self) -> float:
+        return 0.0
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Report(Output):
+    """The output of an update. Its ``calibration`` is set only in the first one after each checkpoint.
+
+    Its ``faults`` include those of the robot's own sensors, and ``rejected`` counts since the agent started.
+    """
+
+    data: str = ""
+    """The bundles that were used."""
+    present: tuple[str, ...] = ()
+    """The robots on the network."""
+    traffic: TrafficTotals = TrafficTotals()
+    tick_s: float = 0.0
+    """The CPU time of the update in seconds."""
+    final: bool = False
+    """Whether this is the last line before the agent exits."""
+    losses: Mapping[str, float] = field(default_factory=dict)
+    """The share of each neighbor's messages that is lost."""
+    rounds: Rounds | None = None
+    """It is set only after a distributed optimization."""
+    delay: float = 0.0
+    """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
+    dead_reckoning: tuple[float, float, float] = (0.0, 0.0, 0.0)
+    """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
     lateness: float = 0.0
-    """The seconds from the time of the update until this line was published. The statuses do not allow for them."""
-    world_position: Peer | None = None
-    """The robot's position among surveyed beacons, while it has no ``team_pose``."""
-    world_verdict: Verdict | None = None
-    """Whether the robot may drive on its world pose. It is null without a world frame."""
-    permit: Permit | None = None
-    """Whether the robot may drive, and how fast. It is null for a tag or the gateway."""
-    fresh: dict[str, Fresh] = {}
-    clock_behind: float | msgspec.UnsetType = msgspec.UNSET
-    """The seconds by which the robot's clock is behind the system clock. It is omitted if the two agree."""
+    """The seconds from the time of the update until this was published. The statuses do not allow for them."""
 
     @property
     def updated(self) -> float:
         """The time of the update in seconds."""
         return self.stamp + self.delay
 
-    def line(self) -> bytes:
-        """Return the JSON line without a line break."""
-        return _encoder.encode(self)
+    def published_at(self, now: float) -> Report:
+        """Return the report as it is published at ``now`` seconds."""
+        lateness = max(self.lateness, round(now - self.updated, 3))
+        return changed(self, lateness=lateness, permit=self.permit and self.permit.as_of(now))
+
+    @property
+    def _written_age(self) -> float:
+        return self.delay + self.lateness
 
 
-class Prediction(msgspec.Struct, frozen=True, tag_field="type", tag="prediction"):
-    """The latest estimate of ``robot``, made at the time ``estimated`` and propagated to the time ``stamp``.
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Prediction(Output):
+    """The estimate of the time ``estimated``, propagated to ``stamp``. It has that estimate's permit, or a stop."""
 
-    Both times are in seconds on the robot's own clock.
-    """
-
-    robot: str
-    stamp: float
-    peers: dict[str, Peer]
     estimated: float = 0.0
-    maneuvers: dict[str, Move] = {}
-    team_pose: OwnPose | None = None
-    team_frame_status: TeamFrameStatus | None = None
-    twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
-    frame: str | msgspec.UnsetType = msgspec.UNSET
-    stalled: bool = False
-    overloaded: bool = False
-    permit: Permit | None = None
-    """The permit of the latest estimate, or a stop if that has ended."""
-    fresh: dict[str, Fresh] = {}
-    clock_behind: float | msgspec.UnsetType = msgspec.UNSET
-    """The seconds by which the robot's clock is behind the system clock. It is omitted if the two agree."""
 
-    def line(self) -> bytes:
-        """Return the JSON line without a line break."""
-        return _encoder.encode(self)
+
+def _define_line(
+    kind: type[Output], tag: str, left_out: tuple[str, ...], optional: tuple[str, ...], order: str
+) -> None:
+    rules = replace(
+        ESTIMATE_RULES,
+        left_out=(*ESTIMATE_RULES.left_out, "formation", *left_out),
+        omitted_if_none=("frame", "clock_behind", *optional),
+        derive=lambda output: (None if output.robot == WORLD else output.team_frame_status,),
+        order=order.split(),
+        tag=tag,
+        build=lambda **values: build_estimate(kind, **values),
+    )
+    define_form(kind, rules)
+
+
+_define_line(
+    Report,
+    "estimate",
+    left_out=(),
+    optional=("rounds",),
+    order="""robot stamp peers data present clocks traffic rejected tick_s final calibration losses rounds maneuvers
+    faults team_pose twist delay team_frame_status dead_reckoning frame stalled overloaded lateness
+    world_position world_verdict permit""",
+)
+_define_line(
+    Prediction,
+    "prediction",
+    left_out=(*OF_UPDATES, "world_position", "world_verdict"),
+    optional=(),
+    order="robot stamp peers estimated maneuvers team_pose team_frame_status twist frame stalled overloaded permit",
+)
 
 
 class ErrorLine(msgspec.Struct, frozen=True, tag_field="type", tag="error"):
@@ -287,49 +181,41 @@ class ErrorLine(msgspec.Struct, frozen=True, tag_field="type", tag="error"):
 
     def text(self) -> bytes:
         """Return the JSON line without a line break."""
-        return _encoder.encode(self)
+        return msgspec.json.encode(self)
 
 
-_encoder = msgspec.json.Encoder()
-_reports = msgspec.json.Decoder(Report)
-_predictions = msgspec.json.Decoder(Prediction)
+class _Outline(msgspec.Struct):
+    """What tells the kinds of input apart. The lines of agents before 0.13.0 lack the last two keys."""
+
+    type: Literal["estimate", "prediction"] | None = None
+    fresh: msgspec.Raw = msgspec.Raw()
+    permit: msgspec.Raw = msgspec.Raw()
 
 
-def read_report(line: bytes) -> Report:
-    """Parse an estimate line. Raises msgspec.MsgspecError for any other line."""
-    return _reports.decode(line)
+def read_output[T: Output](kind: type[T], line: str | bytes) -> T:
+    """Return the report or the prediction in a line. Raises DgorlError for any other line."""
+    try:
+        outline = msgspec.json.decode(line, type=_Outline)
+        if outline.type is not None and not (outline.fresh and outline.permit):
+            raise DgorlError("the agent is older than 0.13.0, so its lines lack what the guard needs; upgrade it")
+        return read_json(kind, line)
+    except (msgspec.MsgspecError, UnicodeError) as error:
+        raise _refusal(error) from error
 
 
-def read_prediction(line: bytes) -> Prediction:
-    """Parse a prediction line. Raises msgspec.MsgspecError for any other line."""
-    return _predictions.decode(line)
+def read_estimate(line: str | bytes | Mapping[str, Any]) -> Estimate:
+    """Return the estimate in an agent's estimate or prediction line, or in the result of ``Estimate.to_dict``.
 
-
-def peers_of(estimate: Estimate) -> dict[str, Peer]:
-    """Convert the peers of an estimate to their JSON form."""
-    return {name: _peer(peer) for name, peer in estimate.items()}
-
-
-def maneuvers_of(estimate: Estimate) -> dict[str, Move]:
-    """Convert the maneuvers of an estimate to their JSON form."""
-    return {name: Move(*maneuver) for name, maneuver in estimate.maneuvers.items()}
-
-
-def fresh_of(estimate: Estimate) -> dict[str, Fresh]:
-    """Convert the newest measurements of an estimate to their JSON form."""
-    return {name: Fresh(*each) for name, each in estimate.fresh.items()}
-
-
-def without_expired[Line: (Report, Prediction)](line: Line, now: float) -> Line:
-    """Return an output line without the maneuvers that have expired by ``now`` seconds, while it was waiting."""
-    valid = {name: move for name, move in line.maneuvers.items() if now < line.stamp + move.duration}
-    return line if len(valid) == len(line.maneuvers) else msgspec.structs.replace(line, maneuvers=valid)
-
-
-def with_lateness(report: Report, now: float) -> Report:
-    """Return an estimate line as it is published at ``now`` seconds."""
-    lateness = max(report.lateness, round(now - report.updated, 3))
-    return msgspec.structs.replace(report, lateness=lateness, permit=report.permit and report.permit.as_of(now))
+    Its ``age`` is that at which the agent wrote it, and its ``graph`` has no edges. Raises DgorlError for other input,
+    and for the line of an agent that is older than 0.13.0.
+    """
+    try:
+        text = line if isinstance(line, str | bytes) else msgspec.json.encode(line)
+        if (tag := msgspec.json.decode(text, type=_Outline).type) is None:
+            return read_json(Estimate, text)
+    except (msgspec.MsgspecError, UnicodeError, TypeError) as error:
+        raise _refusal(error) from error
+    return read_output(Report if tag == "estimate" else Prediction, text).as_estimate()
 
 
 def describe_lateness(lateness: float, *, is_overloaded: bool) -> str:
@@ -340,124 +226,12 @@ def describe_lateness(lateness: float, *, is_overloaded: bool) -> str:
     return ", and ".join(remarks)
 
 
-def team_pose_of(estimate: Estimate) -> OwnPose | None:
-    """Convert the robot's pose in the team frame to its JSON form."""
-    return _encode_own_pose(estimate.team_pose)
+def _refusal(error: Exception) -> DgorlError:
+    return DgorlError(f"this is no estimate: {error}; pass a line whose type is estimate or prediction")
 
 
-def encode_verdict(verdict: WorldVerdict) -> Verdict:
-    """Convert the verdict on a world pose to its JSON form."""
-    pose = _encode_own_pose(verdict.pose)
-    support = dict(verdict.support)
-    texts = verdict.reason, verdict.resolve_by
-    candidates = tuple(Candidate(float(c.probability), _pose(c.pose), _upper(c.covariance)) for c in verdict.candidates)
-    return Verdict(verdict.status, pose, verdict.jumps, support, verdict.objections, *texts, candidates)
+_OF_ESTIMATES = [each.name for each in fields(Estimate) if each.name != "_graph"]
 
 
-def _encode_own_pose(own: TeamPose | None) -> OwnPose | None:
-    if own is None:
-        return None
-    covariances = _upper(own.covariance), _upper(own.tangent_covariance)
-    return OwnPose(own.frame, _pose(own.pose), *covariances, own.jumps, own.propagated_by)
-
-
-def world_position_of(estimate: Estimate) -> Peer | None:
-    """Convert the robot's position among surveyed beacons to its JSON form, unless it has a whole pose."""
-    if estimate.team_pose is not None or estimate.world_position is None:
-        return None
-    return _peer(estimate.world_position)
-
-
-def team_pose_of_tag(tag: PeerEstimate) -> tuple[OwnPose | None, TeamFrameStatus]:
-    """Return a tag's own pose and its status, from its estimate in the world frame."""
-    if tag.reason_code is ReasonCode.INTERNAL_ERROR:
-        return None, TeamFrameStatus.INTERNAL_ERROR
-    peer = _peer(tag)
-    if peer.status is not Status.POSITION or peer.pose is None or not peer.covariance or not peer.tangent_covariance:
-        return None, TeamFrameStatus.NOT_LOCATED
-    own = OwnPose(WORLD, peer.pose, peer.covariance, peer.tangent_covariance, peer.jumps, None, peer.z, peer.z_sigma)
-    return own, TeamFrameStatus.VALID
-
-
-def clocks_of(estimate: Estimate) -> dict[str, Clock]:
-    """Convert the clocks of an estimate to their JSON form."""
-    return {name: Clock(clock.offset, clock.drift, clock.sigma) for name, clock in estimate.clocks.items()}
-
-
-def sensors_of(known: TeamCalibration, stamp: float) -> Sensors:
-    """Convert a sensor calibration to its JSON form. ``stamp`` is when it was computed, on the robot's clock."""
-    return Sensors(stamp, known.parameters, known.noise)
-
-
-def estimates_of(peers: Mapping[str, Peer]) -> dict[str, PeerEstimate]:
-    """Convert peers from their JSON form. This is the exact inverse of :func:`peers_of`."""
-    return {
-        name: PeerEstimate(
-            None if p.pose is None else np.array(p.pose),
-            None if p.covariance is None else _matrix(p.covariance),
-            p.status,
-            p.probability,
-            inf if p.age is None else p.age,
-            p.reason,
-            p.resolve_by,
-            tuple(map(_hypothesis, p.hypotheses)),
-            None if p.tangent_covariance is None else _matrix(p.tangent_covariance),
-            None if p.z is msgspec.UNSET else p.z,
-            None if p.z_sigma is msgspec.UNSET else p.z_sigma,
-            velocity=None if p.velocity is None else np.array(p.velocity),
-            reason_code=p.reason_code,
-            jumps=p.jumps,
-            measurement_age=p.measurement_age,
-            range_bounds=p.range_bounds,
-            stalled=p.stalled,
-        )
-        for name, p in peers.items()
-    }
-
-
-def _peer(peer: PeerEstimate) -> Peer:
-    return Peer(
-        None if peer.pose is None else _pose(peer.pose),
-        None if peer.covariance is None else _upper(peer.covariance),
-        peer.status,
-        float(peer.probability),
-        float(peer.age) if isfinite(peer.age) else None,
-        peer.reason,
-        peer.resolve_by,
-        tuple(map(_encode_hypothesis, peer.hypotheses)),
-        None if peer.tangent_covariance is None else _upper(peer.tangent_covariance),
-        msgspec.UNSET if peer.z is None else peer.z,
-        msgspec.UNSET if peer.z_sigma is None else peer.z_sigma,
-        None if peer.velocity is None else _pose(peer.velocity),
-        peer.reason_code,
-        peer.jumps,
-        None if peer.measurement_age is None else float(peer.measurement_age),
-        *polar_of(peer),
-        peer.range_bounds,
-        peer.stalled,
-    )
-
-
-def _hypothesis(place: Hypothesis) -> PeerHypothesis:
-    tangent = None if place.tangent_covariance is None else _matrix(place.tangent_covariance)
-    return PeerHypothesis(place.probability, np.array(place.pose), _matrix(place.covariance), tangent)
-
-
-def _encode_hypothesis(h: PeerHypothesis) -> Hypothesis:
-    tangent = None if h.tangent_covariance is None else _upper(h.tangent_covariance)
-    return Hypothesis(float(h.probability), _pose(h.pose), _upper(h.covariance), tangent)
-
-
-def _pose(pose: Array) -> Pose:
-    x, y, theta = (float(value) for value in pose)
-    return x, y, theta
-
-
-def _upper(covariance: Array) -> Upper:
-    xx, xy, xt, yy, yt, tt = (float(value) for value in covariance[_UPPER])
-    return xx, xy, xt, yy, yt, tt
-
-
-def _matrix(upper: Upper) -> Array:
-    xx, xy, xt, yy, yt, tt = upper
-    return np.array([[xx, xy, xt], [xy, yy, yt], [xt, yt, tt]])
+def _values_of(estimate: Estimate) -> dict[str, Any]:
+    return {name: getattr(estimate, name) for name in _OF_ESTIMATES}

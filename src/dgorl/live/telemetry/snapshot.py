@@ -1,17 +1,18 @@
 """Summarizes an observed team as plain data, which ``dgorl monitor`` shows as a table or writes as JSON."""
 
 from collections.abc import Collection
-from math import degrees, sqrt
+from math import degrees, isfinite, sqrt
 from statistics import median
 from typing import Any
 
+from dgorl.estimate import PeerEstimate
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.live.gossip.neighbors import LINK_TIMEOUT_S
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
-from dgorl.live.telemetry.report import Peer
 from dgorl.live.telemetry.site_maps import identify_map
 from dgorl.live.telemetry.telemetry import Telemetry
+from dgorl.measurements import WORLD
 from dgorl.protocol.journal.schema import hexadecimal
 
 
@@ -49,19 +50,19 @@ def clocks_ahead(team: TeamFile, observer: Observer, now: float) -> dict[str, tu
     """
     live = {robot: seen for robot, seen in observer.robots.items() if seen.live(now)}
     if team.configuration.clock == "estimated":
-        clocks = {robot: seen.bulletin.clocks.get(robot) for robot, seen in live.items() if seen.bulletin}
+        clocks = {robot: seen.latest.report.clocks.get(robot) for robot, seen in live.items() if seen.latest}
         return {robot: (-clock.offset, clock.sigma) for robot, clock in clocks.items() if clock}
     ahead = {robot: seen.ahead for robot, seen in live.items() if seen.ahead is not None}
     middle = median([*ahead.values(), 0.0] if len(ahead) == 2 else ahead.values()) if ahead else 0.0
     return {robot: (value - middle, None) for robot, value in ahead.items()}
 
 
-def position_sigma(peer: Peer) -> float | None:
-    """Return the standard deviation of a peer's position in meters, along its least certain direction."""
-    if peer.covariance is None:
+def position_sigma(known: PeerEstimate) -> float | None:
+    """Return the standard deviation of a position in meters, along its least certain direction."""
+    if known.covariance is None:
         return None
-    xx, xy, _, yy, _, _ = peer.covariance
-    return major_sigma(xx, xy, yy)
+    (xx, xy, _), (_, yy, _), _ = known.covariance.tolist()
+    return float(major_sigma(abs(xx), xy, abs(yy)))
 
 
 def _robot(
@@ -77,7 +78,7 @@ def _robot(
         "clock": {"ahead_s": _rounded(ahead, 4), "sigma_s": _rounded(sigma, 4)},
         "rejected_here": dict(seen.rejected),
         "lives_twice": _duplicate_evidence(seen, now),
-        "says": None if seen.bulletin is None else _bulletin(seen.bulletin, now - seen.bulletin_at),
+        "says": None if seen.latest is None else _bulletin(seen.latest, now - seen.bulletin_at),
     }
 
 
@@ -90,41 +91,43 @@ def _duplicate_evidence(seen: Seen, now: float) -> list[str]:
     ]
 
 
-def _bulletin(bulletin: Telemetry, ago: float) -> dict[str, Any]:
-    age = ago + bulletin.lateness
+def _bulletin(telemetry: Telemetry, ago: float) -> dict[str, Any]:
+    bulletin, report = telemetry.bulletin, telemetry.report
+    sent, received, wire = bulletin.rates
+    own = report.team_pose
     return {
         "s_ago": round(ago, 2),
         "version": bulletin.version,
-        "present": sorted(bulletin.present),
-        "loss": {robot: round(share, 3) for robot, share in sorted(bulletin.losses.items())},
-        "sent_bytes_per_s": bulletin.sent,
-        "received_bytes_per_s": bulletin.received,
-        "wire_bytes_per_s": bulletin.wire,
-        "rejected": dict(bulletin.rejected),
-        "tick_ms": round(1e3 * bulletin.tick, 2),
-        "odd": dict(bulletin.odd),
-        "peers": {name: _peer(peer, age, name in bulletin.detailed) for name, peer in sorted(bulletin.peers.items())},
+        "present": sorted(report.present),
+        "loss": {robot: round(share, 3) for robot, share in sorted(report.losses.items())},
+        "sent_bytes_per_s": sent,
+        "received_bytes_per_s": received,
+        "wire_bytes_per_s": wire,
+        "rejected": dict(report.rejected),
+        "tick_ms": round(1e3 * report.tick_s, 2),
+        "odd": bulletin.odd,
+        "peers": {name: _peer(peer, ago + telemetry.lateness) for name, peer in sorted(report.peers.items())},
         "links": {name: str(state) for name, state in sorted(bulletin.links.items())},
-        "stalled": bulletin.stalled,
-        "world_pose": bulletin.world_pose and list(bulletin.world_pose[:3]),
-        "overloaded": bulletin.overloaded,
-        "lateness_s": bulletin.lateness,
+        "stalled": report.stalled,
+        "world_pose": own.pose.round(3).tolist() if own is not None and own.frame == WORLD else None,
+        "overloaded": report.overloaded,
+        "lateness_s": telemetry.lateness,
     }
 
 
-def _peer(peer: Peer, ago: float, is_detailed: bool) -> dict[str, Any]:
-    heading = None if peer.covariance is None else degrees(sqrt(peer.covariance[5]))
+def _peer(peer: PeerEstimate, ago: float) -> dict[str, Any]:
+    heading = None if peer.covariance is None else degrees(sqrt(abs(peer.covariance[2, 2])))
     return {
         "status": str(peer.status),
-        "pose": None if peer.pose is None else [round(value, 3) for value in peer.pose],
+        "pose": None if peer.pose is None else peer.pose.round(3).tolist(),
         "position_sigma_m": _rounded(position_sigma(peer), 3),
         "heading_sigma_deg": _rounded(heading, 2),
         "probability": round(peer.probability, 3),
-        "age_s": None if peer.age is None else round(peer.age + ago, 2),
+        "age_s": round(peer.age + ago, 2) if isfinite(peer.age) else None,
         "reason": peer.reason,
         "resolve_by": peer.resolve_by,
-        "reason_code": str(peer.reason_code) if is_detailed else None,
-        "velocity": None if peer.velocity is None else [round(value, 3) for value in peer.velocity],
+        "reason_code": str(peer.reason_code),
+        "velocity": None if peer.velocity is None else peer.velocity.round(3).tolist(),
         "stalled": peer.stalled,
     }
 

@@ -3,17 +3,15 @@
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, Protocol, runtime_checkable
 
-Channel = Literal["digest", "bundles", "requests", "rounds", "estimate", "details"]
+Channel = Literal["digest", "bundles", "requests", "rounds", "estimate"]
 TELEMETRY: Channel = "estimate"
-DETAILS: Channel = "details"
-"""The channel for reason codes, velocities and link states. It is used only while a monitor is known to listen."""
 ROUNDS: Channel = "rounds"
 """The channel for distributed optimization."""
 GOSSIPED: tuple[Channel, ...] = ("digest", "bundles", "requests", ROUNDS)
 """The channels that agents receive."""
-WATCHED: tuple[Channel, ...] = ("digest", TELEMETRY, DETAILS)
+WATCHED: tuple[Channel, ...] = ("digest", TELEMETRY)
 """The channels that monitors receive."""
-CHANNELS: tuple[Channel, ...] = (*GOSSIPED, TELEMETRY, DETAILS)
+CHANNELS: tuple[Channel, ...] = (*GOSSIPED, TELEMETRY)
 
 
 class Received(NamedTuple):
@@ -43,15 +41,15 @@ class Traffic:
 
 @runtime_checkable
 class Watchable(Protocol):
-    """A transport that knows whether a monitor is listening, so that the agent can skip extra telemetry otherwise."""
+    """A transport that knows whether a monitor is listening, so that the agent can skip its telemetry otherwise."""
 
     def is_watched(self) -> bool:
-        """Return whether a monitor is subscribed to this robot's detailed telemetry."""
+        """Return whether a monitor is subscribed to this robot's telemetry."""
 
 
 def is_watched(transport: object) -> bool:
-    """Return whether a monitor is subscribed to detailed telemetry. This is False if the transport cannot tell."""
-    return isinstance(transport, Watchable) and transport.is_watched()
+    """Return whether a monitor may be subscribed to the telemetry. This is True if the transport cannot tell."""
+    return not isinstance(transport, Watchable) or transport.is_watched()
 
 
 class Transport(Protocol):

@@ -1,7 +1,7 @@
 """The default transport: peer-to-peer Zenoh, embedded in the agent's process.
 
 Messages use the keys ``dgorl/TEAM/ROBOT/CHANNEL``, and presence uses the liveliness tokens ``dgorl/TEAM/ROBOT/alive``.
-The channels are ``bundles``, ``digest`` and ``requests`` for gossip, ``estimate`` and ``details`` for monitors, and
+The channels are ``bundles``, ``digest`` and ``requests`` for gossip, ``estimate`` for monitors, and
 ``rounds`` for distributed optimization.
 Every machine that has a link can publish under any key, so only a message's signature proves its sender.
 """
@@ -22,7 +22,6 @@ from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.live.transport.network import PUBLIC_AUTHORITIES, WITHOUT_ENCRYPTION, Network, zenoh_settings
 from dgorl.live.transport.transport import (
     CHANNELS,
-    DETAILS,
     GOSSIPED,
     MESSAGES_PER_SECOND,
     TELEMETRY,
@@ -154,7 +153,7 @@ class ZenohTransport:
         }
 
     def send(self, channel: str, payload: bytes) -> None:
-        """Broadcast a message. Telemetry is skipped while no monitor is subscribed.
+        """Broadcast a message.
 
         Messages that cannot be handed to Zenoh are counted as dropped. Those that Zenoh drops under congestion are not.
         """
@@ -162,8 +161,6 @@ class ZenohTransport:
         try:
             if publisher is None:
                 raise zenoh.ZError(f"no channel {channel}")
-            if channel == TELEMETRY and not publisher.matching_status.matching:  # type: ignore[attr-defined]
-                return
             publisher.put(payload)
         except zenoh.ZError:
             with self._lock:
@@ -174,8 +171,8 @@ class ZenohTransport:
             self._sent_bytes += len(payload)
 
     def is_watched(self) -> bool:
-        """Return whether a monitor is subscribed to this robot's detailed telemetry."""
-        publisher = self._publishers.get(DETAILS)
+        """Return whether a monitor is subscribed to this robot's telemetry."""
+        publisher = self._publishers.get(TELEMETRY)
         try:
             return publisher is not None and bool(publisher.matching_status.matching)  # type: ignore[attr-defined]
         except zenoh.ZError:

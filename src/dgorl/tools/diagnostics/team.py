@@ -4,6 +4,7 @@ import socket
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
+from math import isfinite
 from statistics import median
 
 from dgorl.estimate import ReasonCode, Status
@@ -48,7 +49,7 @@ CONNECT_TIMEOUT_S = 1.0
 
 SHARE_ONE_FILE = "copy one team.yaml to all robots, and restart their agents or reload them with `kill -HUP PID`"
 ADVICE = {
-    Reason.VERSION: "the sender uses a newer data format; upgrade dgorl on the machine that rejects it",
+    Reason.VERSION: "the two machines use different data formats; upgrade dgorl on the older one",
     Reason.CONFIGURATION: SHARE_ONE_FILE,
     Reason.SIGNATURE: "a sender signs with a key that is not in team.yaml; see `dgorl keys --show`",
     Reason.TEAM: "messages of another team arrive under this team's Zenoh keys",
@@ -148,8 +149,9 @@ def _team_unreachable(heard: Heard) -> Finding:
 
 def _describe_present(heard: Heard, robot: str, seen: Seen) -> Finding:
     if seen.epoch is not None:
-        bulletin = seen.bulletin
-        told = "" if bulletin is None else f", dgorl {bulletin.version}, {1e3 * bulletin.tick:.1f} ms per update"
+        told = ""
+        if seen.latest is not None:
+            told = f", dgorl {seen.latest.bulletin.version}, {1e3 * seen.latest.report.tick_s:.1f} ms per update"
         silent = heard.now - seen.last_seen
         if robot not in heard.present and silent > PRESENCE_DELAY_S:
             what = f"{robot} has left the network; its last message came {silent:.1f} s ago"
@@ -174,7 +176,7 @@ def _missing(heard: Heard, robot: str, knock: Callable[[str], str]) -> Finding:
     if robot in heard.mismatched:
         return _describe_mismatch(heard, robot)
     seen_by = sorted(
-        other for other, seen in heard.watch.robots.items() if seen.bulletin and robot in seen.bulletin.present
+        other for other, seen in heard.watch.robots.items() if seen.latest and robot in seen.latest.report.present
     )
     if seen_by:
         what = f"this machine receives nothing from {robot}, but {robot} is connected to {', '.join(seen_by)}"
@@ -232,7 +234,7 @@ def _files(heard: Heard) -> Iterator[Finding]:
         yield problem(AREA, what, SHARE_ONE_FILE)
     if groups and not others:
         yield ok(AREA, f"all robots that sent messages use this team.yaml (hash {own.hex()})")
-    versions = {seen.bulletin.version for seen in heard.watch.robots.values() if seen.bulletin}
+    versions = {seen.latest.bulletin.version for seen in heard.watch.robots.values() if seen.latest}
     if len(versions) > 1:
         yield warning(AREA, f"versions of dgorl differ: {', '.join(sorted(versions))}", "upgrade the older ones")
 
@@ -260,18 +262,18 @@ def _message_problems(heard: Heard, seen: Seen) -> Iterator[Finding]:
 
 def _is_unlinked(seen: Seen) -> bool:
     """Return whether a robot has the data of some peers, but neither a pose of any nor a measurement that links it."""
-    peers = seen.bulletin.peers.values() if seen.bulletin else ()
+    peers = seen.latest.report.peers.values() if seen.latest else ()
     has_data = any(peer.reason_code is ReasonCode.NOT_LINKED for peer in peers)
     return has_data and all(peer.status is Status.ISOLATED for peer in peers)
 
 
 def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report the rejected input and the lossy links that a robot lists in its own status messages."""
-    bulletin = seen.bulletin
-    if bulletin is None:
+    if seen.latest is None:
         return
-    before = Counter(seen.earlier.rejected if seen.earlier else {})
-    for reason, count in bulletin.rejected.items():
+    report = seen.latest.report
+    before = Counter(seen.earlier.report.rejected if seen.earlier else {})
+    for reason, count in report.rejected.items():
         grown = count - before[reason]
         what = f"{seen.robot} rejected {count} inputs since it started, {grown} of them during this check: {reason}"
         meaning = ADVICE.get(reason.partition(": ")[0])  # Some reasons end in a robot's name.
@@ -279,12 +281,12 @@ def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
             yield problem(AREA, what, meaning)
         else:
             yield note(AREA, what)
-    lossy = [f"{robot} {100 * share:.0f} %" for robot, share in bulletin.losses.items() if share > LOSSY]
+    lossy = [f"{robot} {100 * share:.0f} %" for robot, share in report.losses.items() if share > LOSSY]
     if lossy:
         advice = "the link is weak, so data arrives late or through other robots"
         yield warning(AREA, f"{seen.robot} loses many messages from: {', '.join(lossy)}", advice)
     compatible = {robot for robot, other in heard.watch.robots.items() if _have_same_file(seen, other)}
-    unheard = sorted(bulletin.present & compatible - set(bulletin.losses))
+    unheard = sorted(set(report.present) & compatible - set(report.losses))
     if unheard:
         what = f"{seen.robot} accepts no messages from {', '.join(unheard)}, although they are on its network"
         yield warning(
@@ -295,8 +297,8 @@ def _own_reports(heard: Heard, seen: Seen) -> Iterator[Finding]:
 def _late_estimates(heard: Heard, seen: Seen) -> Iterator[Finding]:
     """Report an agent that is overloaded, or whose estimates are late or have stopped."""
     configuration = heard.team.configuration
-    lateness = max((each.lateness for each in seen.recent_bulletins), default=0.0)
-    what = describe_lateness(lateness, is_overloaded=any(each.overloaded for each in seen.recent_bulletins))
+    lateness = max((each.lateness for each in seen.recent), default=0.0)
+    what = describe_lateness(lateness, is_overloaded=any(each.report.overloaded for each in seen.recent))
     if configuration.distribution != "gossip":
         if what:
             yield note("load", f"{seen.robot}: {what}, as is usual with distributed optimization")
@@ -317,15 +319,15 @@ def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
             continue  # The clock check reports this robot.
         ages, grown = [], []
         for other, seen in heard.watch.robots.items():
-            now, before = seen.bulletin, seen.earlier
+            now, before = seen.latest, seen.earlier
             if other == robot or now is None or before is None or now is before or not seen.live(heard.now):
                 continue
             if not _have_same_file(seen, heard.watch.robots[robot]):
                 continue
-            peer, earlier = now.peers.get(robot), before.peers.get(robot)
-            if peer is not None and peer.age is not None and earlier is not None and earlier.age is not None:
+            peer, earlier = now.report.peers.get(robot), before.report.peers.get(robot)
+            if peer is not None and earlier is not None and isfinite(peer.age + earlier.age):
                 ages.append(peer.age)
-                grown.append((peer.age - earlier.age) / (now.stamp - before.stamp))
+                grown.append((peer.age - earlier.age) / (now.bulletin.stamp - before.bulletin.stamp))
         if not ages or min(ages) < STALE_ODOMETRY_S:
             continue
         if median(grown) > 0.5:  # The age grows about as fast as time passes.
@@ -357,7 +359,7 @@ def _clocks(heard: Heard) -> Iterator[Finding]:
 
 def _check_estimates(heard: Heard, ahead: Mapping[str, tuple[float, float | None]]) -> Iterator[Finding]:
     for robot, seen in heard.watch.robots.items():
-        if seen.bulletin is None:
+        if seen.latest is None:
             continue
         if robot not in ahead:
             what = f"{robot}: its clock is not synchronized yet"
@@ -375,14 +377,15 @@ def _check_estimates(heard: Heard, ahead: Mapping[str, tuple[float, float | None
 def _check_clocks(robots: Mapping[str, Seen]) -> Iterator[Finding]:
     """Report the peers whose clocks a robot has not synchronized."""
     for robot, seen in robots.items():
-        now, before = seen.bulletin, seen.earlier
+        now, before = seen.latest, seen.earlier
         if now is None or before is None:
             continue
-        unplaced = sorted(now.present & set(robots) - set(now.clocks))
+        unplaced = sorted(set(now.report.present) & set(robots) - set(now.report.clocks))
         if not unplaced:
             continue
         what = f"{robot} cannot synchronize with the clock of {', '.join(unplaced)}"
-        if now.stamp - before.stamp >= SYNCHRONIZATION_S and set(unplaced) <= before.present - set(before.clocks):
+        was_unplaced = set(unplaced) <= set(before.report.present) - set(before.report.clocks)
+        if now.bulletin.stamp - before.bulletin.stamp >= SYNCHRONIZATION_S and was_unplaced:
             yield problem(CLOCKS, what, "messages must pass both ways, some within 100 ms; see losses and rejections")
         else:
             yield note(CLOCKS, f"{what} yet")

@@ -20,7 +20,7 @@ def exchanges_of(reports: Iterable[Report], method: str) -> tuple[Exchange, ...]
     """
     found: defaultdict[tuple[float, tuple[str, ...]], dict[str, Rounds]] = defaultdict(dict)
     for report in reports:
-        if isinstance(report.rounds, Rounds):
+        if report.rounds is not None:
             found[report.stamp, report.rounds.robots][report.robot] = report.rounds
     return tuple(
         Exchange(

@@ -7,18 +7,18 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-import msgspec
 import numpy as np
 
 from dgorl.errors import DgorlError
-from dgorl.estimate import Estimate, Maneuver, OptimizedGraph, TeamCalibration, TeamPose, WorldCandidate, WorldStatus
+from dgorl.estimate import Estimate, TeamCalibration, TeamPose, WorldCandidate, WorldStatus
 from dgorl.live.agent.robot_clock import RecordingClock
-from dgorl.live.telemetry.report import Report, estimates_of, peers_of, read_report
+from dgorl.live.telemetry.report import Report, read_output
 from dgorl.measurements import start_priors
 from dgorl.protocol.journal.read import contents
 from dgorl.protocol.journal.recompute import names_by_epoch, recompute
 from dgorl.protocol.journal.schema import data_column
 from dgorl.replay import Tick
+from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
 from dgorl.tools.evaluation.records import PairRecord, Records, collect
@@ -73,11 +73,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         stamped = zip(own.stamps.tolist(), own_reports, strict=True)
         judged = {stamp: report.world_verdict for stamp, report in stamped if report.world_verdict is not None}
         verdicts[robot] = {stamp: verdict.status for stamp, verdict in judged.items()}
-        candidates[robot] = {
-            stamp: tuple(each.to_world_candidate() for each in verdict.candidates)
-            for stamp, verdict in judged.items()
-            if verdict.candidates
-        }
+        candidates[robot] = {stamp: verdict.candidates for stamp, verdict in judged.items() if verdict.candidates}
         stamps.append(own.stamps)
         for fault, until in own.outages.items():
             outages[fault] = max(until, outages.get(fault, until))
@@ -161,7 +157,7 @@ def check(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Checks:
     if not equal:
         return Checks(robots, False, None, tuple(differences), last)
     for ego, journal_owner in pairwise([*robots, *robots[:1]]):
-        own, others = peers_of(last[ego]), peers_of(made(ego, journal_owner))
+        own, others = last[ego].peers, made(ego, journal_owner).peers
         unlike = [peer for peer in sorted({*own, *others}) if own.get(peer) != others.get(peer)]
         differences += [f"{ego}'s estimate of {peer} differs in the journal of {journal_owner}" for peer in unlike]
     return Checks(robots, True, not differences, tuple(differences), last)
@@ -172,8 +168,8 @@ def _reports(path: Path) -> Iterator[Report]:
         return
     for line in path.read_bytes().splitlines():
         try:
-            yield read_report(line)
-        except msgspec.MsgspecError:
+            yield read_output(Report, line)
+        except DgorlError:
             continue
 
 
@@ -195,22 +191,14 @@ def _counted(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> dict[str,
 def _tick(report: Report, pace: RecordingClock) -> Tick:
     stamp = pace.to_recording(report.stamp)
     shared = tuple(fault for fault in report.faults if fault.is_shared)
-    estimate = replace(_estimate(report, stamp), faults=shared)
-    if (own_reports := report.calibration) is not None:
-        known = TeamCalibration(pace.to_recording(own_reports.stamp), own_reports.parameters, own_reports.noise)
-        estimate = replace(estimate, calibration=known)
+    known = report.calibration and replace(report.calibration, stamp=pace.to_recording(report.calibration.stamp))
+    estimate = changed(_estimate(report, stamp), faults=shared, calibration=known)
     return Tick(stamp, {report.robot: estimate}, {report.robot: report.tick_s})
 
 
 def _estimate(report: Report, stamp: float) -> Estimate:
-    maneuvers = {name: Maneuver(move.v, move.omega, move.duration) for name, move in report.maneuvers.items()}
-    peers, own = estimates_of(report.peers), None if report.team_pose is None else report.team_pose.to_team_pose()
-    estimate = Estimate(report.robot, stamp, peers, report.rejected, _no_graph, maneuvers=maneuvers, team_pose=own)
-    return replace(estimate, stalled=report.stalled)
-
-
-def _no_graph() -> OptimizedGraph:
-    raise DgorlError("a report holds no graph; recompute the estimate from journals")
+    """Return a report's poses at a time of the log. Its other times are on the robot's clock, so they are left out."""
+    return changed(report.as_estimate(), stamp=stamp, faults=(), calibration=None, world_verdict=None)
 
 
 def _traffic(own_reports: Sequence[Report], fleet: Fleet) -> dict[str, float | None]:
@@ -228,7 +216,7 @@ def _traffic(own_reports: Sequence[Report], fleet: Fleet) -> dict[str, float | N
 
 def final_of(fleet: Fleet, checks: Checks) -> dict[str, Any]:
     """Return the contents of ``final.json``: each robot's final estimate, recomputed from its whole journal."""
-    egos = {ego: msgspec.to_builtins(peers_of(estimate)) for ego, estimate in checks.last.items()}
+    egos = {ego: estimate.to_dict()["peers"] for ego, estimate in checks.last.items()}
     return {"stamp": fleet.last, "egos": egos}
 
 

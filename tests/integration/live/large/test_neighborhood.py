@@ -2,7 +2,6 @@
 
 import pytest
 
-from dgorl.live.telemetry.report import peers_of
 from dgorl.live.transport.faults import Faults
 from dgorl.logs import formats
 from dgorl.measurements import start_priors
@@ -26,7 +25,7 @@ def test_a_live_neighborhood_estimate_equals_its_replay(lab: type, clock: str) -
     again = list(replay(recorded, team.configuration, initial="known"))
     assert [tick.stamp for tick in again] == pytest.approx([r.stamp for r in team.reports["r3"]], abs=0.01)
     for tick, report in zip(again, team.reports["r3"], strict=True):
-        assert peers_of(tick.estimates["r3"]) == report.peers
+        assert tick.estimates["r3"].peers == report.peers
     estimated = [sum(peer.pose is not None for peer in report.peers.values()) for report in team.reports["r3"][10:]]
     assert max(estimated) in (2, 3), "the peers are two robots, and the world if their initial poses are known"
     if clock == "estimated":  # corrected timestamps then depend on when the clock readings arrived
@@ -34,4 +33,4 @@ def test_a_live_neighborhood_estimate_equals_its_replay(lab: type, clock: str) -
     journals = [team.folder / f"{robot}.journal" for robot in log.robots]
     for report in team.reports["r2"][5::13]:
         created = recompute(journals, report.data, report.stamp, "r2", team.configuration, start_priors(log.starts))
-        assert peers_of(created) == report.peers
+        assert created.peers == report.peers

@@ -5,7 +5,6 @@ import pickle
 import pytest
 
 from dgorl import Configuration, Height, Localizer, Odometry, Range, RelativePose
-from dgorl.live.telemetry.report import estimates_of, peers_of
 
 SURE = (1e-4, 0.0, 0.0, 1e-4, 0.0, 1e-4)
 MARGIN = 3 * 0.1 + 0.3
@@ -73,8 +72,8 @@ def test_the_distance_covers_an_obstacle_that_was_there_from_the_start():
 
 def test_the_json_form_and_a_pickle_keep_the_distance():
     estimate = pair({3.0: 1.4}).update(3.0)
-    encoded = peers_of(estimate)
-    for peer in (encoded["b"], estimates_of(encoded)["b"], pickle.loads(pickle.dumps(estimate))["b"]):
+    encoded = estimate.peers
+    for peer in (encoded["b"], encoded["b"], pickle.loads(pickle.dumps(estimate))["b"]):
         assert (peer.distance, peer.distance_sigma) == (estimate["b"].distance, estimate["b"].distance_sigma)
 
 

@@ -6,16 +6,15 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from msgspec import structs
 
 import dgorl
 from dgorl import Odometry
-from dgorl.estimate import LearnedParameter
+from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.live.agent.event_log import EventLog
 from dgorl.live.agent.json_logs import log_faults
 from dgorl.live.ros2 import messages
-from dgorl.live.telemetry.report import Sensors, read_prediction, read_report
 from tests.support.live.bench import Bench
+from tests.support.outputs import altered, read_prediction, read_report
 
 
 @pytest.fixture
@@ -43,7 +42,7 @@ def test_a_wide_range_offset_is_logged_once(bench: Bench, caplog: pytest.LogCapt
     bench.run(1.0)
     offsets = {"r2": 3.0, "r3": 0.2}
     biases = tuple(LearnedParameter("range_bias", ("r1", peer), value, 0.1, True) for peer, value in offsets.items())
-    report = structs.replace(bench.reports["r1"], calibration=Sensors(1.0, biases, ()))
+    report = altered(bench.reports["r1"], calibration=TeamCalibration(1.0, biases, ()))
     events = EventLog()
     with caplog.at_level(logging.WARNING, "dgorl.agent"):
         events.report(report)
@@ -152,7 +151,7 @@ def test_lines_carry_the_velocity_and_predictions_follow_it(bench: Bench) -> Non
     bench.run(3.0)
     peer = read_report(bench.reports["r1"].line()).peers["r2"]
     assert (peer.reason_code, peer.jumps) == (first.latest.estimate["r2"].reason_code, 0)
-    assert peer.velocity == tuple(first.latest.estimate["r2"].velocity)
+    assert tuple(peer.velocity) == tuple(first.latest.estimate["r2"].velocity)
     prediction = read_prediction(first.latest.predict(3.1).line())
     assert (prediction.stamp, prediction.estimated) == (3.1, 3.0)
     expected = [value + 0.1 * rate for value, rate in zip(peer.pose, peer.velocity, strict=True)]

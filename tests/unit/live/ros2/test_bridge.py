@@ -15,13 +15,12 @@ from typing import Any
 import numpy as np
 import pytest
 import yaml
-from msgspec.structs import replace
 
 from dgorl import ClosedLoop, read_estimate
 from dgorl.cli.commands import ros2
 from dgorl.cli.main import main
 from dgorl.errors import DgorlError
-from dgorl.estimate import ReasonCode, Status, TeamFrameStatus
+from dgorl.estimate import Maneuver, PeerEstimate, ReasonCode, Status, TeamFrameStatus
 from dgorl.live.ros2 import bridge, messages, rclpy_node, sim_clock
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import IMU, TRANSFORMS, read_live_map
@@ -29,15 +28,16 @@ from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
-from dgorl.live.telemetry.report import Move, OwnPose, Peer, Prediction, Report, TrafficTotals
+from dgorl.live.telemetry.report import Report
 from tests.support.bags import team as bags
 from tests.support.bags.recorder import message, odometry
 from tests.support.commandline import command
+from tests.support.outputs import altered, own_pose, peer_of, prediction_of, report_of
 from tests.support.ros2.fake_node import TYPES, FakeNode
 from tests.support.ros2.inbox import Inbox
 
 RANGE = "sensor_msgs/msg/Range"
-TRACKED = Peer((3.0, -1.0, 0.5), (0.04, 0.0, 0.0, 0.04, 0.0, 0.01), Status.TRACKED, 1.0, 0.1, "", "")
+TRACKED = peer_of((3.0, -1.0, 0.5), (0.04, 0.0, 0.0, 0.04, 0.0, 0.01), Status.TRACKED, 1.0, 0.1, "", "")
 
 
 def live_map(folder: Path, robots: Mapping[str, Any]) -> Any:
@@ -46,8 +46,8 @@ def live_map(folder: Path, robots: Mapping[str, Any]) -> Any:
     return read_live_map(folder / "map.yaml", "r1", robots, "/")
 
 
-def report(peers: dict[str, Peer]) -> Report:
-    return Report("r1", 12.0, peers, "", tuple(peers), {}, TrafficTotals(0, 0, 0, 0, 0, None, 0), {}, 0.0)
+def report(peers: dict[str, PeerEstimate]) -> Report:
+    return report_of("r1", 12.0, peers, present=tuple(peers))
 
 
 def test_a_robot_that_joins_the_team_is_measured_and_published(tmp_path: Path, monkeypatch: Any) -> None:
@@ -65,12 +65,12 @@ def test_a_robot_that_joins_the_team_is_measured_and_published(tmp_path: Path, m
 
 def test_controllers_get_velocities_predictions_and_codes(tmp_path: Path) -> None:
     node, code = FakeNode({}), list(ReasonCode)[-1]
-    moving = replace(TRACKED, velocity=(0.1, -0.2, 0.3), jumps=2)
-    peers = {"r2": moving, "r3": replace(moving, status=Status.AMBIGUOUS, reason_code=code)}
+    moving = altered(TRACKED, velocity=np.array([0.1, -0.2, 0.3]), jumps=2)
+    peers = {"r2": moving, "r3": altered(moving, status=Status.AMBIGUOUS, reason_code=code)}
     settings = BridgeSettings("r1", list(peers), live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
         running.estimate(report(peers).line())
-        running.prediction(Prediction("r1", 12.25, peers).line())
+        running.prediction(prediction_of("r1", 12.25, peers).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/r2/predicted_pose"])
     (velocity,), (prediction,) = (node.published[f"/dgorl/r1/r2/{name}"] for name in ("velocity", "predicted_pose"))
     assert velocity["twist"] == {"linear": {"x": 0.1, "y": -0.2}, "angular": {"z": 0.3}}
@@ -81,12 +81,12 @@ def test_controllers_get_velocities_predictions_and_codes(tmp_path: Path) -> Non
 
 
 def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None:
-    node, moves = FakeNode({}), {"r1": Move(0.5, -0.3, 4.0), "r2": Move(0.4, 0.9, 2.0)}
+    node, moves = FakeNode({}), {"r1": Maneuver(0.5, -0.3, 4.0), "r2": Maneuver(0.4, 0.9, 2.0)}
     settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: 12.1)
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
-        running.estimate(replace(report({"r2": TRACKED}), maneuvers={"r2": moves["r2"]}).line())
+        running.estimate(altered(report({"r2": TRACKED}), maneuvers={"r2": moves["r2"]}).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/status"])
-        running.estimate(replace(report({"r2": TRACKED}), maneuvers=moves).line())
+        running.estimate(altered(report({"r2": TRACKED}), maneuvers=moves).line())
     command, stop = node.published["/dgorl/r1/maneuver"]
     assert stop["twist"] == {"linear": {"x": 0.0}, "angular": {"z": 0.0}}
     assert command["twist"] == {"linear": {"x": 0.5}, "angular": {"z": -0.3}}
@@ -96,13 +96,13 @@ def test_only_the_own_maneuver_is_published_as_a_command(tmp_path: Path) -> None
 
 
 def test_a_maneuver_that_expired_in_a_backlog_is_not_published(tmp_path: Path) -> None:
-    node, moves = FakeNode({}), {"r1": Move(0.5, -0.3, 1.0)}
+    node, moves = FakeNode({}), {"r1": Maneuver(0.5, -0.3, 1.0)}
     settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: 13.5)
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
-        running.estimate(replace(report({}), maneuvers=moves).line())
-        running.prediction(Prediction("r1", 12.25, {"r2": TRACKED}, maneuvers=moves).line())
+        running.estimate(altered(report({}), maneuvers=moves).line())
+        running.prediction(prediction_of("r1", 12.25, {"r2": TRACKED}, maneuvers=moves).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/r2/predicted_pose"])
-        running.estimate(replace(report({}), stamp=13.0, maneuvers=moves).line())
+        running.estimate(altered(report({}), stamp=13.0, maneuvers=moves).line())
     sent = [
         (each["header"]["stamp"]["sec"], each["twist"]["linear"]["x"]) for each in node.published["/dgorl/r1/maneuver"]
     ]
@@ -113,7 +113,7 @@ def test_a_maneuver_ends_with_a_stop_when_the_agent_is_lost(tmp_path: Path) -> N
     node, clock = FakeNode({}), [12.1]
     settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}), now=lambda: clock[0])
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
-        running.estimate(replace(report({}), maneuvers={"r1": Move(0.5, -0.3, 1.0)}).line())
+        running.estimate(altered(report({}), maneuvers={"r1": Maneuver(0.5, -0.3, 1.0)}).line())
         sent = node.published["/dgorl/r1/maneuver"]
         Inbox().until(lambda _: sent)
         clock[0] = 13.0
@@ -132,9 +132,9 @@ def test_the_line_of_an_older_agent_is_refused(tmp_path: Path, missing: str) -> 
 
 
 def test_a_lost_peer_stays_an_obstacle_until_the_user_clears_it(tmp_path: Path) -> None:
-    node, lost = FakeNode({}), Peer(None, None, Status.ISOLATED, 0.0, 60.1, "", "")
+    node, lost = FakeNode({}), peer_of(None, None, Status.ISOLATED, 0.0, 60.1, "", "")
     settings = BridgeSettings("r1", ["r2"], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
-    later = replace(report({"r2": lost}), stamp=72.0, dead_reckoning=(3.0, 1.0, -pi / 2))
+    later = altered(report({"r2": lost}), stamp=72.0, dead_reckoning=(3.0, 1.0, -pi / 2))
     with closing(bridge.Bridge(settings, node, pytest.fail, subscribe_early=False)) as running:
         running.estimate(report({"r2": TRACKED}).line())
         running.estimate(later.line())
@@ -156,8 +156,8 @@ def test_the_robot_stays_in_place_in_the_team_frame_when_its_odometry_is_reset(t
         for t, x in in_odom.items():
             node.deliver("/odom", odometry(TYPES, round(t * 1e9), x, 0.0, 0.0))
             if t in (11.5, 12.0, 12.5):
-                own = OwnPose("r2/odom", (t / 2, 0.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
-                running.estimate(replace(report({}), stamp=t, team_pose=own).line())
+                own = own_pose("r2/odom", (t / 2, 0.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+                running.estimate(altered(report({}), stamp=t, team_pose=own).line())
                 Inbox().until(lambda _, count=2 * t - 22: len(node.published["/dgorl/r1/status"]) == count)
     transforms = [each for message in node.published["/tf"] for each in message["transforms"]]
     dates = [each["header"]["stamp"]["sec"] + each["header"]["stamp"]["nanosec"] * 1e-9 for each in transforms]
@@ -173,16 +173,16 @@ def test_the_team_pose_is_published_with_the_transform_to_odom(tmp_path: Path, c
     node, lines = FakeNode({"/odom": messages.ODOMETRY}), list[bytes]()
     robots = {"r1": {"odometry": "/odom"}}
     settings = BridgeSettings("r1", [], live_map(tmp_path, robots), now=lambda: 11.9, team_tf=True, is_reference=True)
-    own = OwnPose("r1/odom", (1.0, 2.0, pi / 2), TRACKED.covariance, TRACKED.covariance, 3)
+    own = own_pose("r1/odom", (1.0, 2.0, pi / 2), TRACKED.covariance, TRACKED.covariance, 3)
     with closing(bridge.Bridge(settings, node, lines.append, subscribe_early=False)) as running:
         Inbox().until(lambda _: "/odom" in node.callbacks)
         for k in range(110, 120):
             values = {"header.stamp": k * 10**8, "pose.pose.position.x": k / 20, "pose.pose.orientation.w": 1.0}
             node.deliver("/odom", message(TYPES, messages.ODOMETRY, values | {"twist.twist.linear.x": 0.5}))
         node.callbacks["/dgorl/r1/moved"](b"")
-        running.estimate(replace(report({}), team_frame_status=TeamFrameStatus.NOT_LOCATED).line())
+        running.estimate(altered(report({}), team_frame_status=TeamFrameStatus.NOT_LOCATED).line())
         running.estimate(
-            replace(report({}), team_pose=own, team_frame_status=TeamFrameStatus.VALID, twist=(0.5, 0.0, 0.0)).line()
+            altered(report({}), team_pose=own, team_frame_status=TeamFrameStatus.VALID, twist=(0.5, 0.0, 0.0)).line()
         )
     (located,), (tf,) = node.published["/dgorl/r1/team_odometry"], node.published["/tf"]
     assert (located["header"]["frame_id"], located["child_frame_id"]) == ("team", "r1/base_link")
@@ -352,7 +352,7 @@ def test_a_tag_is_measured_published_and_avoided(tmp_path: Path) -> None:
     bag_map = read_live_map(tmp_path / "map.yaml", "r1", ["r1", "worker"], "/", tags=["worker"])
     node, lines = FakeNode({"/odom": messages.ODOMETRY, "/uwb": RANGE}), list[bytes]()
     settings = BridgeSettings("r1", ["worker"], bag_map, now=lambda: 11.9)
-    tag = replace(TRACKED, status=Status.POSITION, reason_code=ReasonCode.TAG)
+    tag = altered(TRACKED, status=Status.POSITION, reason_code=ReasonCode.TAG)
     with closing(bridge.Bridge(settings, node, lines.append, subscribe_early=False)) as running:
         Inbox().until(lambda _: "/uwb" in node.callbacks)
         node.deliver("/uwb", message(TYPES, RANGE, {"header.stamp": 118 * 10**8, "range": 3.25}))
@@ -365,14 +365,14 @@ def test_a_tag_is_measured_published_and_avoided(tmp_path: Path) -> None:
 
 
 def test_team_odometry_follows_the_predictions_and_never_goes_back_in_time(tmp_path: Path) -> None:
-    node, own = FakeNode({}), OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+    node, own = FakeNode({}), own_pose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
     settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
     outputs = Outputs(settings, node, Inputs(settings, node, pytest.fail, subscribe_early=False))
-    outputs.publish_prediction(Prediction("r1", 11.75, {}, team_pose=own))
+    outputs.publish_prediction(prediction_of("r1", 11.75, {}, team_pose=own))
     outputs.publish_prediction(
-        Prediction("r1", 12.25, {}, team_pose=replace(own, z=1.5, z_sigma=0.1), twist=(0.4, 0, 0))
+        prediction_of("r1", 12.25, {}, team_pose=altered(own, z=1.5, z_sigma=0.1), twist=(0.4, 0, 0))
     )
-    outputs.publish_estimate(replace(report({}), team_pose=own))
+    outputs.publish_estimate(altered(report({}), team_pose=own))
     unknown, known = node.published["/dgorl/r1/team_odometry"]
     assert min(unknown["pose"]["covariance"][k] for k in (14, 21, 28)) >= 1e6
     assert (known["pose"]["pose"]["position"]["z"], known["pose"]["covariance"][14]) == pytest.approx((1.5, 0.01))
@@ -383,10 +383,10 @@ def test_team_odometry_follows_the_predictions_and_never_goes_back_in_time(tmp_p
 def test_an_autopilot_can_add_up_the_variances_of_all_axes(tmp_path: Path, height: dict, variance: float) -> None:
     node = FakeNode({})
     covariance = (0.01, 0.0, 0.0, 0.02, 0.0, 0.003)
-    own = OwnPose("world", (1.0, 2.0, 0.0), covariance, covariance, 0, **height)
+    own = own_pose("world", (1.0, 2.0, 0.0), covariance, covariance, 0, **height)
     settings = BridgeSettings("r1", [], live_map(tmp_path, {"r1": {"odometry": "/odom"}}))
     outputs = Outputs(settings, node, Inputs(settings, node, pytest.fail, subscribe_early=False))
-    outputs.publish_prediction(Prediction("r1", 11.75, {}, team_pose=own))
+    outputs.publish_prediction(prediction_of("r1", 11.75, {}, team_pose=own))
     (sent,) = node.published["/dgorl/r1/autopilot_odometry"]
     assert sent["pose"]["covariance"][::7] == [0.01, 0.02, variance, 0.0, 0.0, 0.003]
     assert sum(sent["twist"]["covariance"]) < 1.0
@@ -416,8 +416,8 @@ def test_a_gateway_and_a_tag_read_ranges_and_publish_in_the_team_frame(tmp_path:
         node.deliver(topic, message(TYPES, RANGE, {"range": 2.0}))
     ends = [{line.get("from", agent), line["peer"]} for line in map(json.loads, lines)]
     assert ends == [{"badge", "a1"}, {"badge", "a2"}]
-    tag = replace(TRACKED, status=Status.POSITION, z=1.2, z_sigma=0.1)
-    Outputs(settings, node, inputs).publish_estimate(replace(report({"badge": tag}), robot=agent))
+    tag = altered(TRACKED, status=Status.POSITION, z=1.2, z_sigma=0.1)
+    Outputs(settings, node, inputs).publish_estimate(altered(report({"badge": tag}), robot=agent))
     (pose,) = node.published[f"/dgorl/{agent}/badge/pose"]
     assert (pose["header"]["frame_id"], pose["pose"]["pose"]["position"]) == ("team", {"x": 3.0, "y": -1.0, "z": 1.2})
     assert "a3/anchor" in {marker.get("ns") for marker in node.published[f"/dgorl/{agent}/markers"][0]["markers"]}

@@ -1,6 +1,5 @@
 """The node passes the commands of one topic through the guard."""
 
-import json
 import time
 from contextlib import closing
 from dataclasses import replace
@@ -15,9 +14,11 @@ from dgorl.live.ros2 import command_guard
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.command_guard import CommandGuard
 from dgorl.live.ros2.command_topics import TWIST
+from dgorl.live.telemetry.report import Report
 from tests.support.bags.recorder import message
+from tests.support.outputs import report_of
 from tests.support.ros2.fake_node import TYPES, FakeNode
-from tests.unit.guard.test_guard import estimate_of, tracked
+from tests.unit.guard.test_guard import tracked
 from tests.unit.live.ros2.test_localizer import seconds, settings_of
 
 STAMPED = "geometry_msgs/msg/TwistStamped"
@@ -28,8 +29,8 @@ def twist(vx: float, vy: float = 0.0, vz: float = 0.0, omega: float = 0.0) -> ob
     return TYPES.types["geometry_msgs/msg/Twist"](vector(vx, vy, vz), vector(0.0, 0.0, omega))
 
 
-def line(stamp: float, x: float) -> bytes:
-    return json.dumps(estimate_of(stamp, {"r2": tracked(x, 0.0)}).to_dict()).encode()
+def line(stamp: float, x: float) -> Report:
+    return report_of("r1", stamp, {"r2": tracked(x, 0.0)})
 
 
 def last(node: FakeNode) -> tuple[float, ...]:
@@ -153,7 +154,7 @@ def test_an_estimate_that_has_waited_is_old_when_it_arrives(tmp_path: Path) -> N
     guard.take_update(line(100.0, 9.0))
     node.deliver("/wanted", twist(0.5))
     assert last(node) == (0, 0, 0, 0)
-    guard.take_update(json.dumps(json.loads(line(100.5, 9.0)) | {"clock_behind": 2.5}).encode())
+    guard.take_update(replace(line(100.5, 9.0), clock_behind=2.5))
     guard.check()
     assert last(node)[0] == 0.5
 

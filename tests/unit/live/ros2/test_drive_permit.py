@@ -8,17 +8,16 @@ from typing import Any
 
 import pytest
 import yaml
-from msgspec.structs import replace
 
 from dgorl.drive_permit import StopReason
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import TeamFrameStatus
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.bridge import Bridge
-from dgorl.live.telemetry.report import OwnPose
 from dgorl.sensing.faults import FIX, SensorFault
 from tests.docs.pages import BLOCK, ROOT
 from tests.support.live.bench import Bench
+from tests.support.outputs import altered, own_pose
 from tests.support.ros2.inbox import Inbox
 from tests.unit.live.ros2.test_bridge import FakeNode, report
 from tests.unit.live.ros2.test_localizer import Robot, located, park, seconds, settings_of, with_verdict, withheld
@@ -49,7 +48,7 @@ def verdict(robot: Robot) -> str:
 
 
 def with_covariance(*upper: float) -> dict[str, Any]:
-    return located(3.0) | {"team_pose": OwnPose("world", (3.0, 2.0, 0.0), upper, upper, 0)}
+    return located(3.0) | {"team_pose": own_pose("world", (3.0, 2.0, 0.0), upper, upper, 0)}
 
 
 @pytest.fixture
@@ -97,7 +96,7 @@ def test_an_agent_that_is_silent_or_far_behind_stops_the_robot(robot: Robot) -> 
     assert verdict(robot) == "none"
     robot.drive(4.0, 0.0)
     assert verdict(robot) == "late"
-    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=robot.now - 7.0, **located(3.0))))
+    robot.outputs.publish_estimate(with_verdict(altered(report({}), stamp=robot.now - 7.0, **located(3.0))))
     assert verdict(robot) == "late"
     robot.estimate(**located(3.0))
     assert verdict(robot) == "none"
@@ -134,7 +133,7 @@ def test_the_services_revoke_the_permit(tmp_path: Path, service: str) -> None:
     settings = with_values(settings_of(tmp_path, localizer=True, max_sigma=0.7), now=lambda: 11.9)
     with closing(Bridge(settings, node, lambda _: None, subscribe_early=True)) as running:
         node.callbacks[f"/dgorl/r1/{service}"](b"")
-        running.estimate(with_verdict(replace(report({}), **located(3.0))).line())
+        running.estimate(with_verdict(altered(report({}), **located(3.0))).line())
         Inbox().until(lambda _: node.published["/dgorl/r1/status"])
     assert stated_reason(node) == service
 

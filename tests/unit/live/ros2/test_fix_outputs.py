@@ -5,7 +5,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from msgspec.structs import replace
 
 from dgorl.estimate import TeamFrameStatus
 from dgorl.findings import Code
@@ -14,16 +13,16 @@ from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import OwnPose
 from dgorl.logs.bags.message_types import NAV_SAT_FIX
 from dgorl.sensing.faults import wrong_fixes
 from tests.support.bags import team
 from tests.support.bags.recorder import odometry
+from tests.support.outputs import altered, own_pose
 from tests.unit.live.ros2.test_bridge import TRACKED, TYPES, FakeNode, live_map, report
 from tests.unit.logs.bags.test_initial_poses import RVIZ, clicked
 from tests.unit.logs.bags.test_tf_fixes import link, slam, world_pose
 
-OWN = OwnPose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
+OWN = own_pose("world", (1.0, 2.0, 0.0), TRACKED.covariance, TRACKED.covariance, 0)
 FROM_TF = {"topic": "/tf", "frame": "map", "child_frame": "base_link"}
 
 
@@ -48,14 +47,14 @@ def test_the_transform_needs_the_world_and_no_other_owner(
     inputs.poll()
     for tenth in range(105, 121):
         node.deliver("/odom", odometry(TYPES, tenth * 10**8, 0.0, 0.0, 0.0))
-    Outputs(settings, node, inputs).publish_estimate(replace(report({}), team_pose=replace(OWN, frame=frame)))
+    Outputs(settings, node, inputs).publish_estimate(altered(report({}), team_pose=altered(OWN, frame=frame)))
     assert bool(node.published["/tf"]) == is_published
 
 
 @pytest.mark.parametrize(("lost", "level"), [("r1", messages.WARN), ("r2", messages.OK)])
 def test_the_status_names_the_robot_with_wrong_fixes(lost: str, level: int) -> None:
-    located = replace(report({}), team_pose=OWN, team_frame_status=TeamFrameStatus.VALID)
-    own, fault = messages.status(replace(located, faults=(wrong_fixes(lost, 3.0),)), {})["status"]
+    located = altered(report({}), team_pose=OWN, team_frame_status=TeamFrameStatus.VALID)
+    own, fault = messages.status(altered(located, faults=(wrong_fixes(lost, 3.0),)), {})["status"]
     assert own["level"] == level
     assert fault["name"] == f"dgorl/r1/sensors/fix/{lost}"
 

@@ -7,7 +7,6 @@ from typing import Any
 
 import numpy as np
 import pytest
-from msgspec.structs import replace
 
 from dgorl.cli.commands import ros2
 from dgorl.errors import ConfigurationError
@@ -19,15 +18,16 @@ from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import NAV2_FRAMES, BridgeSettings, Frames
-from dgorl.live.telemetry.report import OwnPose, Peer, Prediction, Report, encode_verdict, estimates_of
+from dgorl.live.telemetry.report import Report
 from dgorl.sensing.faults import FIX
 from tests.support.bags.recorder import odometry
 from tests.support.live.bench import Bench
+from tests.support.outputs import altered, own_pose, peer_of, prediction_of
 from tests.support.ros2.inbox import Inbox
 from tests.unit.live.ros2.test_bridge import TRACKED, TYPES, FakeNode, live_map, report
 
 SPEED = 0.5
-UPPER = TRACKED.covariance
+UPPER = tuple(TRACKED.covariance[np.triu_indices(3)].tolist())
 
 
 def settings_of(folder: Path, fix: object = None, **options: Any) -> BridgeSettings:
@@ -43,11 +43,11 @@ def seconds(message: dict) -> float:
 
 
 def located(x: float) -> dict[str, Any]:
-    return {"team_pose": OwnPose("world", (x, 2.0, 0.0), UPPER, UPPER, 0), "team_frame_status": TeamFrameStatus.VALID}
+    return {"team_pose": own_pose("world", (x, 2.0, 0.0), UPPER, UPPER, 0), "team_frame_status": TeamFrameStatus.VALID}
 
 
 def withheld(x: float, status: TeamFrameStatus) -> dict[str, Any]:
-    world = Peer((-x, -2.0, 0.0), UPPER, Status.UNOBSERVABLE, 1.0, 0.0, "r3 disagrees", "", tangent_covariance=UPPER)
+    world = peer_of((-x, -2.0, 0.0), UPPER, Status.UNOBSERVABLE, 1.0, 0.0, "r3 disagrees", "", tangent_covariance=UPPER)
     return {"peers": {"world": world}, "team_frame_status": status}
 
 
@@ -60,10 +60,10 @@ def with_verdict(line: Report) -> Report:
     has_wrong_fixes = any(fault.sensor == FIX and fault.robot == line.robot for fault in line.faults)
     findings = (PoseFinding(Witness.FIXES, Stance.DOUBTS, line.stamp),) if has_wrong_fixes else ()
     testimony = world_verdict.Testimony(status, line.robot, PoseRecord(findings))
-    team_pose = None if line.team_pose is None else line.team_pose.to_team_pose()
-    world = estimates_of(line.peers).get("world")
+    team_pose = None if line.team_pose is None else line.team_pose
+    world = line.peers.get("world")
     verdict = world_verdict.conclude_verdict(testimony, team_pose, world, team_pose.jumps if team_pose else 0)
-    return replace(line, world_verdict=encode_verdict(verdict))
+    return altered(line, world_verdict=verdict)
 
 
 class Robot:
@@ -91,7 +91,7 @@ class Robot:
                 self.outputs.map_outputs.publish_due()
 
     def estimate(self, **values: Any) -> None:
-        self.outputs.publish_estimate(with_verdict(replace(report({}), stamp=self.now, **values)))
+        self.outputs.publish_estimate(with_verdict(altered(report({}), stamp=self.now, **values)))
 
     def transforms(self) -> list[tuple[float, float]]:
         links = (each for message in self.node.published["/tf"] for each in message["transforms"])
@@ -126,7 +126,7 @@ def test_the_option_gives_nav2s_names_unless_others_are_given(tmp_path: Path) ->
 
 
 def test_the_first_world_pose_gives_a_transform_at_once_and_a_latched_pose(robot: Robot) -> None:
-    robot.estimate(team_pose=OwnPose("r1/odom", (1.0, 2.0, 0.0), UPPER, UPPER, 0))
+    robot.estimate(team_pose=own_pose("r1/odom", (1.0, 2.0, 0.0), UPPER, UPPER, 0))
     assert not robot.transforms()
     assert "set the robot's pose" in robot.status()["message"]
     robot.estimate(**located(3.0))
@@ -250,7 +250,7 @@ def test_the_bridge_renews_the_transform_by_itself(tmp_path: Path) -> None:
         Inbox().until(lambda _: "/odom" in node.callbacks)
         for tenth in range(90, 121):
             node.deliver("/odom", odometry(TYPES, tenth * 10**8, 0.0, 0.0, 0.0))
-        running.estimate(with_verdict(replace(report({}), **located(3.0))).line())
+        running.estimate(with_verdict(altered(report({}), **located(3.0))).line())
         Inbox().until(lambda _: node.published["/tf"])
         now[0] = 20.0
         Inbox().until(lambda _: seconds(node.published["/tf"][-1]["transforms"][-1]) > 20.0)
@@ -288,8 +288,8 @@ def test_the_first_robot_to_boot_has_its_transform_from_its_saved_pose(tmp_path:
 @pytest.mark.parametrize("late_s", [2.0, 8.0, 100.0])
 def test_only_the_clock_takes_the_odometry_back(tmp_path: Path, late_s: float) -> None:
     robot = Robot(settings_of(tmp_path), now=199.0)
-    robot.outputs.publish_prediction(Prediction("r1", 200.0, {}, **located(3.0)))
-    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=200.0 - late_s, **located(1.0))))
+    robot.outputs.publish_prediction(prediction_of("r1", 200.0, {}, **located(3.0)))
+    robot.outputs.publish_estimate(with_verdict(altered(report({}), stamp=200.0 - late_s, **located(1.0))))
     robot.now = 50.0
     robot.estimate(**located(3.0))
     for topic in ("team_odometry", "autopilot_odometry"):
@@ -301,7 +301,7 @@ def test_only_the_clock_takes_the_odometry_back(tmp_path: Path, late_s: float) -
 )
 def test_the_status_warns_of_lateness(robot: Robot, late_s: float, overloaded: bool, levels: list[int]) -> None:
     robot.drive(5.0)
-    late = replace(report({"r2": TRACKED}), stamp=robot.now - late_s, overloaded=overloaded, **located(1.0))
+    late = altered(report({"r2": TRACKED}), stamp=robot.now - late_s, overloaded=overloaded, **located(1.0))
     robot.outputs.publish_estimate(with_verdict(late))
     entries = robot.node.published["/dgorl/r1/status"][-1]["status"]
     assert [entry["level"] for entry in entries if not entry["name"].endswith("drive_permit")] == levels
@@ -312,5 +312,5 @@ def test_fast_odometry_continues_a_late_estimate(robot: Robot) -> None:
         robot.now += 0.01
         robot.x_in_odom += 0.01 * SPEED
         robot.node.deliver("/odom", odometry(TYPES, round(robot.now * 1e9), robot.x_in_odom, 0.0, 0.0))
-    robot.outputs.publish_estimate(with_verdict(replace(report({}), stamp=robot.now - 9.0, **located(1.0))))
+    robot.outputs.publish_estimate(with_verdict(altered(report({}), stamp=robot.now - 9.0, **located(1.0))))
     assert robot.x_by_tf() == pytest.approx(1.0 + 9.0 * SPEED)

@@ -4,12 +4,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from msgspec.structs import replace
 
 from dgorl import se2
-from dgorl.estimate import ReasonCode, Status
+from dgorl.estimate import PeerEstimate, ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import first_order
-from dgorl.live.telemetry.report import OwnPose, Peer
+from tests.support.outputs import altered, own_pose, peer_of
 from tests.unit.live.ros2.test_localizer import Robot, settings_of
 
 T_EGO_PEER = np.array([3.0, 4.0, 2.0])
@@ -20,18 +19,18 @@ def upper(covariance: np.ndarray) -> tuple[float, ...]:
     return tuple(covariance[np.triu_indices(3)].tolist())
 
 
-def peer_with(world_sigma: float) -> Peer:
+def peer_with(world_sigma: float) -> PeerEstimate:
     """Return a peer whose world pose is independent of the ego's."""
     adjoint = se2.adjoint(se2.inverse(T_EGO_PEER))
     tangent = adjoint @ OWN_TANGENT @ adjoint.T + np.diag([world_sigma**2, world_sigma**2, 0.01])
     covariance = first_order(T_EGO_PEER, tangent)
-    peer = Peer(tuple(T_EGO_PEER.tolist()), upper(covariance), Status.UNOBSERVABLE, 1.0, 0.0, "", "")
-    return replace(peer, tangent_covariance=upper(tangent), reason_code=ReasonCode.POSITION_UNCERTAIN)
+    peer = peer_of(tuple(T_EGO_PEER.tolist()), upper(covariance), Status.UNOBSERVABLE, 1.0, 0.0, "", "")
+    return altered(peer, tangent_covariance=tangent, reason_code=ReasonCode.POSITION_UNCERTAIN)
 
 
-def region_radius(folder: Path, peer: Peer, frame: str = "world", *, localizer: bool = True) -> float:
+def region_radius(folder: Path, peer: PeerEstimate, frame: str = "world", *, localizer: bool = True) -> float:
     robot = Robot(settings_of(folder, localizer=localizer))
-    own = OwnPose(frame, (1.0, 2.0, 0.7), upper(OWN_TANGENT), upper(OWN_TANGENT), 0)
+    own = own_pose(frame, (1.0, 2.0, 0.7), upper(OWN_TANGENT), upper(OWN_TANGENT), 0)
     robot.estimate(peers={"r2": peer}, team_pose=own)
     points = np.frombuffer(robot.node.published["/dgorl/r1/obstacles"][-1]["data"], "<f4").reshape(-1, 3)
     return float(np.hypot(*(points[:, :2] - T_EGO_PEER[:2]).T).max())
@@ -48,4 +47,4 @@ def test_any_other_peer_keeps_its_whole_region(tmp_path: Path) -> None:
     whole = region_radius(tmp_path, peer, localizer=False)
     assert whole > 4.0
     assert region_radius(tmp_path, peer, "r1/odom") == whole
-    assert region_radius(tmp_path, replace(peer, reason_code=ReasonCode.SUSPECTED)) == whole
+    assert region_radius(tmp_path, altered(peer, reason_code=ReasonCode.SUSPECTED)) == whole

@@ -2,7 +2,6 @@
 
 from math import cos, pi, sin
 
-import msgspec
 import numpy as np
 import pytest
 from hypothesis import given
@@ -12,15 +11,16 @@ from dgorl.errors import ConfigurationError
 from dgorl.estimate import Status
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.settings import check_ros_names, ros_name
-from dgorl.live.telemetry.report import Peer, Report, TrafficTotals, Upper
+from dgorl.live.telemetry.report import Report
+from tests.support.outputs import altered, matrix, peer_of, report_of
 
-SPREAD: Upper = (0.04, 0.01, 0.002, 0.09, -0.003, 0.01)
+SPREAD = (0.04, 0.01, 0.002, 0.09, -0.003, 0.01)
 HEADER = messages.header(12.000000001, "r1/base_link")
 
 
 def report(status: Status, reason: str = "") -> Report:
-    peer = Peer((3.0, -1.0, pi / 2), SPREAD, status, 1.0, 0.1, reason, "")
-    return Report("r1", 12.000000001, {"r2": peer}, "", (), {}, TrafficTotals(0, 0, 0, 0, 0, None, 0), {}, 0.0)
+    peer = peer_of((3.0, -1.0, pi / 2), SPREAD, status, 1.0, 0.1, reason, "")
+    return report_of("r1", 12.000000001, {"r2": peer}, present=())
 
 
 def test_the_covariance_is_symmetric_and_uses_the_ros_layout() -> None:
@@ -63,7 +63,7 @@ def test_an_arrow_marker_is_drawn_only_if_the_heading_is_known() -> None:
 def test_an_ellipse_lies_along_the_longest_axis(a: float, b: float, angle: float) -> None:
     turn = np.array([[cos(angle), -sin(angle)], [sin(angle), cos(angle)]])
     (xx, xy), (_, yy) = (turn @ np.diag([a * a, b * b]) @ turn.T).tolist()
-    result = messages.ellipse((xx, xy, 0.0, yy, 0.0, 0.0))
+    result = messages.ellipse(matrix((xx, xy, 0.0, yy, 0.0, 0.0)))
     assert (result.a, result.b) == pytest.approx((2.4477 * a, 2.4477 * b), rel=1e-3)
     assert result.angle == pytest.approx(angle, abs=1e-6)
 
@@ -76,5 +76,5 @@ def test_robot_names_become_valid_and_distinct_ros_names() -> None:
 
 @pytest.mark.parametrize("status", Status)
 def test_only_a_located_peer_has_a_velocity(status: Status) -> None:
-    peer = msgspec.structs.replace(report(status).peers["r2"], velocity=(0.5, 0.0, 0.1))
+    peer = altered(report(status).peers["r2"], velocity=(0.5, 0.0, 0.1))
     assert (messages.peer_velocity(HEADER, peer) is not None) == (status in ("tracked", "position"))

@@ -3,14 +3,13 @@
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
-from dgorl.live.telemetry.report import Prediction
 from tests.support.bags.recorder import odometry
+from tests.support.outputs import altered, prediction_of
 from tests.unit.live.ros2.test_bridge import TRACKED, TYPES, FakeNode, live_map, report
 
 
@@ -30,9 +29,9 @@ def test_a_known_height_is_published_once_whatever_the_odometry_says(
             sent = odometry(TYPES, k * 10**8, k / 20, 0.0, 0.0)
             sent.pose.pose.position.z = z
             node.deliver(f"/{name}/odom", sent)
-    peers = {"r2": replace(TRACKED, z=1.5, z_sigma=0.2), "r3": TRACKED}
+    peers = {"r2": altered(TRACKED, z=1.5, z_sigma=0.2), "r3": TRACKED}
     outputs.publish_estimate(report(peers))
-    outputs.publish_prediction(Prediction("r1", 12.0, peers))
+    outputs.publish_prediction(prediction_of("r1", 12.0, peers))
     for topic in ("pose", "predicted_pose"):
         flying, driving = (node.published[f"/dgorl/r1/{name}/{topic}"][0]["pose"] for name in peers)
         assert (flying["pose"]["position"]["z"], flying["covariance"][14]) == pytest.approx((1.5, 0.04))

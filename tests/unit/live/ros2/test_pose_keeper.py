@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from dgorl.estimate import TeamFrameStatus
-from dgorl.live.telemetry.report import OwnPose
+from tests.support.outputs import own_pose
 from tests.unit.live.ros2.test_drive_permit import verdict
 from tests.unit.live.ros2.test_localizer import SPEED, Robot, settings_of
 
@@ -15,7 +15,7 @@ def estimated(
     x: float, sigma: float, theta: float = 0.0, heading_sigma: float = 0.05, jumps: int = 0
 ) -> dict[str, Any]:
     upper = (sigma**2, 0.0, 0.0, sigma**2, 0.0, heading_sigma**2)
-    own = OwnPose("world", (x, 2.0, theta), upper, upper, jumps)
+    own = own_pose("world", (x, 2.0, theta), upper, upper, jumps)
     return {"team_pose": own, "team_frame_status": TeamFrameStatus.VALID}
 
 

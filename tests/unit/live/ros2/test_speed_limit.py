@@ -14,9 +14,9 @@ from dgorl.live.ros2 import messages
 from dgorl.live.ros2.decoding import store_of
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.speed_limit import DEFINITIONS, NO_LIMIT, SPEED_LIMIT
-from dgorl.live.telemetry.report import OwnPose
 from dgorl.occupancy.files import MAP_FILE, write_map
 from tests.support.bags.recorder import message
+from tests.support.outputs import own_pose
 from tests.support.site_maps import map_of
 from tests.unit.live.ros2.test_bridge import FakeNode, live_map
 from tests.unit.live.ros2.test_drive_permit import verdict
@@ -37,9 +37,9 @@ def settings_of(folder: Path, site_map: str | None = MAP_FILE, **changes: Any) -
 
 def stand_at(robot: Robot, x: float) -> None:
     for _ in range(4):
-        robot.estimate(**located(x) | {"team_pose": OwnPose("world", (x, 2.0, 0.0), UPPER, UPPER, 0)})
+        robot.estimate(**located(x) | {"team_pose": own_pose("world", (x, 2.0, 0.0), UPPER, UPPER, 0)})
         robot.drive(0.5, 0.0)
-    robot.estimate(**located(x) | {"team_pose": OwnPose("world", (x, 2.0, 0.0), UPPER, UPPER, 0)})
+    robot.estimate(**located(x) | {"team_pose": own_pose("world", (x, 2.0, 0.0), UPPER, UPPER, 0)})
 
 
 def margin_entry(robot: Robot) -> dict[str, Any]:

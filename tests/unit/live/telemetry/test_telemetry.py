@@ -1,22 +1,31 @@
 """Encoding, decoding and validating telemetry."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 
-import msgspec
+import numpy as np
 import pytest
 
-from dgorl.estimate import LearnedParameter, Status
-from dgorl.live.telemetry.report import Clock, Hypothesis, Peer, Report, Sensors, TrafficTotals
+from dgorl.estimate import (
+    ClockState,
+    LearnedParameter,
+    LinkState,
+    PeerEstimate,
+    PeerHypothesis,
+    Status,
+    TeamCalibration,
+)
+from dgorl.live.telemetry.report import Report, TrafficTotals
 from dgorl.live.telemetry.telemetry import (
     LARGEST_TELEMETRY,
+    LONGEST_LINE,
     MOST_HYPOTHESES,
-    REASON_LENGTH,
     TelemetryWriter,
     read_telemetry,
 )
-from dgorl.protocol.bundles.envelope import Reason, Rejected
+from dgorl.protocol.bundles.envelope import Reason, Rejected, wrap
 from dgorl.protocol.bundles.keys import Roster, generate
+from tests.support.outputs import matrix, peer_of, report_of
 
 KEY = generate()
 ROSTER = Roster("lab", {"r1": KEY.public, "r2": generate().public})
@@ -24,31 +33,23 @@ HASH = b"8 bytes."
 COVARIANCE = 0.25, -0.06, 0.01, 0.16, 0.002, 0.04
 
 
-def peer(**changes: object) -> Peer:
-    fields = {
-        "pose": (1.2345, -6.0, 3.1),
-        "covariance": COVARIANCE,
-        "status": Status.TRACKED,
-        "probability": 1.0,
-        "age": 0.5,
-        "reason": "",
-        "resolve_by": "",
-    }
-    return Peer(**{**fields, **changes})
+def peer(pose: object = (1.2345678, -6.0, 3.1), covariance: object = COVARIANCE, **changes: object) -> PeerEstimate:
+    return peer_of(pose, covariance, **{"status": Status.TRACKED, "probability": 1.0, "age": 0.5} | changes)
 
 
-def report(peers: dict[str, Peer], sent: int = 0, **changes: object) -> Report:
-    carried = TrafficTotals(3, sent, 5, 2 * sent, 0, None, 1)
+def report(peers: dict[str, PeerEstimate], sent: int = 0, **changes: object) -> Report:
     fields = {
-        "robot": "r1",
-        "stamp": 10.0,
-        "data": "",
         "present": ("r2",),
-        "clocks": {"r1": Clock(0.25, 1e-6, 0.001)},
+        "clocks": {"r1": ClockState(7, 0.25, 1e-6, 0.001)},
         "rejected": {"too late": 4},
         "tick_s": 0.0042,
+        "traffic": TrafficTotals(3, sent, 5, 2 * sent, 0, None, 1),
     }
-    return Report(peers=peers, traffic=carried, **{**fields, **changes})
+    return report_of("r1", 10.0, peers, **fields | changes)
+
+
+def send(writer: TelemetryWriter, sent: Report, now: float = 1.0) -> bytes | None:
+    return writer.write(sent, {"r2": LinkState.NLOS}, "none", now) if writer.is_due(sent, now) else None
 
 
 def telemetry_writer(robot: str = "r1", team: str = "lab") -> TelemetryWriter:
@@ -56,37 +57,30 @@ def telemetry_writer(robot: str = "r1", team: str = "lab") -> TelemetryWriter:
 
 
 def test_telemetry_matches_the_report_to_a_millimeter() -> None:
-    hypotheses = tuple(Hypothesis(0.9 / 2**k, (k, 0.5, 0.1), COVARIANCE) for k in range(6))
-    uncertain = peer(status=Status.AMBIGUOUS, age=None, reason="why", resolve_by="what", hypotheses=hypotheses)
-    peers = {"r2": peer(), "r3": uncertain, "r4": peer(pose=None, covariance=None)}
-    payload = telemetry_writer().due(report(peers), {"r2": 0.25}, 10.02)
-    assert payload is not None
-    decoded = read_telemetry(payload, "r1", ROSTER)
-    assert (decoded.robot, decoded.epoch, decoded.stamp, decoded.configuration) == ("r1", 7, 10.02, HASH)
-    assert decoded.peers["r2"].pose == pytest.approx((1.2345, -6.0, 3.1), abs=5.1e-4)
-    assert decoded.peers["r2"].covariance == pytest.approx(COVARIANCE, abs=1e-3)
-    assert (decoded.peers["r2"].status, decoded.peers["r2"].age) == (Status.TRACKED, 0.5)
-    assert (decoded.peers["r3"].age, decoded.peers["r3"].reason, decoded.peers["r3"].resolve_by) == (
-        None,
-        "why",
-        "what",
-    )
-    assert [round(p.pose[0]) for p in decoded.peers["r3"].hypotheses] == list(range(MOST_HYPOTHESES))
-    assert decoded.peers["r4"].pose is None
-    assert decoded.clocks == {"r1": Clock(0.25, 1e-6, 0.001)}
-    assert (decoded.losses, decoded.rejected, decoded.present) == ({"r2": 0.25}, {"too late": 4}, {"r2"})
-    assert decoded.tick == pytest.approx(0.0042)
-    assert (decoded.sent, decoded.received, decoded.wire) == (None, None, None)
+    hypotheses = tuple(PeerHypothesis(0.9 / 2**k, np.array([k, 0.5, 0.1]), matrix(COVARIANCE)) for k in range(6))
+    uncertain = peer(status=Status.AMBIGUOUS, age=inf, reason="why", resolve_by="what", hypotheses=hypotheses)
+    peers = {"r2": peer(z=1.5, z_sigma=1.23456789e-5), "r3": uncertain, "r4": peer(None, None)}
+    sent = report(peers, losses={"r2": 0.25})
+    decoded = read_telemetry(send(telemetry_writer(), sent, 10.02), "r1", ROSTER)
+    head, received = decoded.bulletin, decoded.report
+    assert (head.robot, head.epoch, head.stamp, head.configuration) == ("r1", 7, 10.02, HASH)
+    assert (head.rates, head.links) == ((None, None, None), {"r2": "nlos"})
+    assert received["r2"].pose.tolist() == [1.2345, -6.0, 3.1]
+    assert received["r2"].z_sigma == pytest.approx(1.23456789e-5, rel=1e-3)
+    assert replace(received["r2"], pose=peers["r2"].pose, z_sigma=peers["r2"].z_sigma) == peers["r2"]
+    assert (received["r3"].age, received["r3"].reason, received["r3"].resolve_by) == (inf, "why", "what")
+    assert [round(p.pose[0]) for p in received["r3"].hypotheses] == list(range(MOST_HYPOTHESES))
+    assert replace(received, peers=peers) == sent
 
 
 def test_telemetry_is_sent_once_per_update_with_data_rates() -> None:
     writer = telemetry_writer()
-    assert writer.due(report({}, sent=1000), {}, 5.0)
-    assert writer.due(report({}, sent=1300), {}, 5.3) is None
-    payload = writer.due(report({}, sent=2000), {}, 7.0)
+    assert send(writer, report({}, sent=1000), 5.0)
+    assert send(writer, report({}, sent=1300), 5.3) is None
+    payload = send(writer, report({}, sent=2000), 7.0)
     assert payload is not None
     decoded = read_telemetry(payload, "r1", ROSTER)
-    assert (decoded.sent, decoded.received, decoded.number) == (500, 1000, 2)
+    assert (*decoded.bulletin.rates[:2], decoded.bulletin.number) == (500, 1000, 2)
 
 
 def test_unusual_calibration_is_reported_until_the_next_checkpoint() -> None:
@@ -97,35 +91,32 @@ def test_unusual_calibration_is_reported_until_the_next_checkpoint() -> None:
         LearnedParameter("turn_scale", ("r1",), 1.05, 0.01, True),
     )
     writer = telemetry_writer()
-    for now, sensors in ((1.0, Sensors(0.0, known, ())), (2.5, None)):
-        payload = writer.due(report({}, calibration=sensors), {}, now)
+    for now, sensors in ((1.0, TeamCalibration(0.0, known, ())), (2.5, None)):
+        payload = send(writer, report({}, calibration=sensors), now)
         assert payload is not None
-        assert read_telemetry(payload, "r1", ROSTER).odd == {"range_bias": 0.25}
-    assert (payload := writer.due(report({}, calibration=Sensors(5.0, (), ())), {}, 4.0)) is not None
-    assert read_telemetry(payload, "r1", ROSTER).odd == {}
-
-
-def test_non_finite_numbers_are_clipped() -> None:
-    extreme = peer(pose=(inf, -1e30, 0.0), covariance=(inf, 0.0, 0.0, 1e40, 0.0, -1.0))
-    payload = telemetry_writer().due(report({"r2": extreme}), {}, 1.0)
-    assert payload is not None
-    decoded = read_telemetry(payload, "r1", ROSTER).peers["r2"]
-    assert decoded.pose == (1e6, -1e6, 0.0)
-    assert decoded.covariance is not None
-    assert decoded.covariance[0] == decoded.covariance[3] == 1e12
-    assert decoded.covariance[5] == 0.0
+        assert read_telemetry(payload, "r1", ROSTER).bulletin.odd == {"range_bias": 0.25}
+    assert (payload := send(writer, report({}, calibration=TeamCalibration(5.0, (), ())), 4.0)) is not None
+    assert read_telemetry(payload, "r1", ROSTER).bulletin.odd == {}
 
 
 def test_the_largest_team_fits() -> None:
-    words, hypothesis = "x" * 500, Hypothesis(0.5, (1e9, 1e9, 1e9), (1e20, 1.0, 1.0, 1e20, 1.0, 1e20))
-    uncertain = peer(status=Status.UNOBSERVABLE, reason=words, resolve_by=words, hypotheses=(hypothesis,) * 9)
-    peers = {f"{k:064d}": uncertain for k in range(64)}
-    payload = telemetry_writer().due(report(peers, present=tuple("y" * 99 for _ in range(9999))), {}, 1.0)
-    assert payload is not None
+    random = np.random.default_rng(0)
+
+    def uncertain() -> PeerEstimate:
+        spreads = (np.cov(random.normal(size=(3, 9))) for _ in range(9))
+        hypotheses = tuple(PeerHypothesis(0.1, 1e9 * random.normal(size=3), 1e20 * each) for each in spreads)
+        return peer(status=Status.AMBIGUOUS, reason="x" * 500, resolve_by="y" * 500, hypotheses=hypotheses)
+
+    peers = {f"{k:064d}": uncertain() for k in range(64)}
+    payload = send(telemetry_writer(), report(peers, present=tuple("y" * 99 for _ in range(9999))))
     assert len(payload) <= LARGEST_TELEMETRY
-    decoded = read_telemetry(payload, "r1", ROSTER)
-    assert decoded.peers[f"{7:064d}"].reason == "x" * REASON_LENGTH
-    assert decoded.present == frozenset()
+    decoded = read_telemetry(payload, "r1", ROSTER).report
+    assert (decoded.peers.keys(), decoded.present) == (peers.keys(), ())
+
+
+def test_a_bulletin_of_0_13_is_named_as_such() -> None:
+    with pytest.raises(Rejected, match=r"other version: r1 has dgorl 0\.13\.0 or older; upgrade it"):
+        read_telemetry(wrap("estimate", b"", KEY), "r1", ROSTER)
 
 
 @dataclass(frozen=True)
@@ -150,16 +141,25 @@ class _Forger:
     ids=["another's key", "no signature", "another robot's", "as another", "other team", "short hash"],
 )
 def test_telemetry_of_another_sender_is_rejected(writer: TelemetryWriter, sender: str, reason: Reason) -> None:
-    payload = writer.due(report({"r2": peer()}), {}, 1.0)
+    payload = send(writer, report({"r2": peer()}), 1.0)
     assert payload is not None
     with pytest.raises(Rejected) as error:
         read_telemetry(payload, sender, ROSTER)
     assert error.value.reason == reason
 
 
-@pytest.mark.parametrize("odd", [{"peers": {"r2": peer(age=float("nan"))}}, {"clocks": {"r1": Clock(inf, 0.0, 0.0)}}])
-def test_invalid_numbers_are_rejected(odd: dict) -> None:
-    payload = telemetry_writer().due(msgspec.structs.replace(report({}), **odd), {}, 1.0)
+@pytest.mark.parametrize(
+    "odd",
+    [
+        {"peers": {"r2": peer((inf, 0.0, 0.0))}},
+        {"peers": {"r2": peer(covariance=(1e300, 0.0, 0.0, 1.0, 0.0, 1.0))}},
+        {"peers": {"r2": peer(reason="x" * LONGEST_LINE)}},
+        {"peers": {"r\x1b": peer()}},
+        {"clocks": {"r1": ClockState(7, inf, 0.0, 0.0)}},
+    ],
+)
+def test_invalid_values_are_rejected(odd: dict) -> None:
+    payload = send(telemetry_writer(), replace(report({}), **odd))
     assert payload is not None
     with pytest.raises(Rejected, match="malformed"):
         read_telemetry(payload, "r1", ROSTER)
