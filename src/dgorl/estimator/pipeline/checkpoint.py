@@ -9,6 +9,7 @@ from dgorl.estimate import TeamFormation
 from dgorl.estimator.events import Event
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
 from dgorl.estimator.integrity.life_cycle.robots import Robots
+from dgorl.estimator.integrity.offset_doubts import OffsetDoubts
 from dgorl.estimator.integrity.silence.radios import Radios
 from dgorl.estimator.optimization.calibration.priors import typical_rssi_noise
 from dgorl.estimator.optimization.graph.component import Component
@@ -17,7 +18,7 @@ from dgorl.estimator.sensors.models import Calibration, Learned, Sensors, Source
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry_faults import OdometryFaults, revise_odometry_faults
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import OffsetDoubts, WideOffsets
+from dgorl.estimator.sensors.wide_offsets import WideOffsets
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, window_start
@@ -172,6 +173,6 @@ class Checkpoint:
             odometry = {robot: (xy**2, xy**2, turn**2) for robot, (xy, turn, _) in self.odometry.items()}
             noises = factors, share, left_out_of(self.tracks), odometry, self.noise
             findings = self.tagged_robots, self.odometry_faults, self.learned, self.world.replaced_at
-            offsets = self.wide_offsets, self.offset_doubts, self.levels
+            offsets = self.wide_offsets, self.offset_doubts.variances, self.levels
             self._sensors.append(Sensors(self.calibration, *noises, *findings, *offsets))
         return self._sensors[0]

@@ -24,7 +24,7 @@ from dgorl.estimator.sensors.parameter import Offset, ParameterModel
 from dgorl.estimator.sensors.parameter import Parameter as Parameter
 from dgorl.estimator.sensors.priors import Spread, presumed_model, spread_of
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import OffsetDoubts, WideOffsets, count_shared_radios
+from dgorl.estimator.sensors.wide_offsets import WideOffsets, count_shared_radios
 from dgorl.runtime.deferred import Deferring, cached, deferrable
 from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import offset_sigma
@@ -315,7 +315,8 @@ class Sensors:
     """Known world poses from before this time in seconds belong to a discarded world frame."""
     wide_offsets: WideOffsets = field(default_factory=WideOffsets)
     """The mean of the prior of the range offsets. It applies to each link that ``calibration`` lacks."""
-    offset_doubts: OffsetDoubts = field(default_factory=OffsetDoubts)
+    offset_variances: Mapping[str, float | None] = field(default_factory=dict)
+    """What the published distances of each radio gain in m² while its offset may be wide."""
     levels: Mapping[str, float] = field(default_factory=dict)
     """The prior means of the height offsets that have proved far outside the usual prior, in meters."""
     _tables: dict[tuple[str, tuple[str, ...]], Array] = field(default_factory=dict, repr=False, compare=False)

@@ -28,7 +28,6 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.noise import Noise, OdometryNoise
 from dgorl.estimator.sensors.odometry import top_speed
 from dgorl.estimator.sensors.odometry_faults import OdometryFault, OdometryFaults
-from dgorl.estimator.sensors.wide_offsets import OffsetDoubts
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND, OLD_CHECKPOINT_INTERVAL
@@ -377,8 +376,8 @@ class Run:
         factor = self.widening
         keys = track.component.segments
         (poses, covariance), modes, with_tags, tags = self.core.publish(self.loaded)
-        doubts = view.sensors.offset_doubts
-        if any(doubts.variances.get(key.robot) for key in keys):
+        doubts = view.sensors.offset_variances
+        if any(doubts.get(key.robot) for key in keys):
             added = spread_by_doubts(poses, keys, doubts)
             covariance = covariance + added
             modes = [(share, (at, spread + added)) for share, (at, spread) in modes]
@@ -398,7 +397,7 @@ class Run:
         return replace(state, contradicted=contradicted, tags=found)
 
 
-def spread_by_doubts(poses: Array, keys: Sequence[SegmentKey], doubts: OffsetDoubts) -> Array:
+def spread_by_doubts(poses: Array, keys: Sequence[SegmentKey], doubts: Mapping[str, float | None]) -> Array:
     """Return the covariance (3n, 3n) that doubts about their offsets give the poses (n, 3) of some members.
 
     The world may follow as a last pose. Among beacons, an offset can move a robot in any direction. Otherwise both ends
@@ -411,7 +410,7 @@ def spread_by_doubts(poses: Array, keys: Sequence[SegmentKey], doubts: OffsetDou
         angle = atan2(middle[k, 1], middle[k, 0])
         direction = np.array([cos(angle), sin(angle)])
         shape = np.eye(2) if has_beacons else np.outer(direction, direction) / 2
-        variance = 0.0 if key.beacon else doubts.variances.get(key.robot) or 0.0
+        variance = 0.0 if key.beacon else doubts.get(key.robot) or 0.0
         covariance[3 * k : 3 * k + 2, 3 * k : 3 * k + 2] = variance * shape
     return covariance
 

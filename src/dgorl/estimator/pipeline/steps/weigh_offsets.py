@@ -20,6 +20,7 @@ from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.verification import extend_back
 from dgorl.estimator.expansion.vetoes import Veto, report_veto
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
+from dgorl.estimator.integrity.offset_doubts import OffsetDoubts
 from dgorl.estimator.optimization.graph.component import Component, Group, PoseSequence, Step, nearest_segments
 from dgorl.estimator.optimization.graph.marginalization import excerpt
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
@@ -27,7 +28,7 @@ from dgorl.estimator.pipeline.removal import remove_robots
 from dgorl.estimator.sensors.models import Parameter, supplied_groups
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import OffsetDoubts, WideOffsets
+from dgorl.estimator.sensors.wide_offsets import WideOffsets
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.track import Track
