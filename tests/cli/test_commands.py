@@ -142,7 +142,6 @@ def test_demo_of_a_log(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     assert (tmp_path / "out/small/summary.json").exists()
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="no SIGINT for one process")
 @pytest.mark.parametrize(
     ("name", "module"),
     [
@@ -175,7 +174,6 @@ runpy.run_module("dgorl", run_name="__main__", alter_sys=True)
 
 
 @pytest.mark.long
-@pytest.mark.skipif(sys.platform == "win32", reason="no SIGINT for one process")
 @pytest.mark.parametrize(
     ("name", "code", "message"), [("SIGINT", 130, "interrupted\n"), ("SIGTERM", -signal.SIGTERM, "")]
 )
@@ -211,7 +209,6 @@ sys.exit(line.main(["demo"]))
     assert (done.returncode, done.stdout, done.stderr) == (code, "cleaned up\n", message)
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="no SIGPIPE")
 def test_a_closed_pipe_prints_no_error() -> None:
     process = subprocess.Popen(command("config"), env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     assert process.stdout is not None

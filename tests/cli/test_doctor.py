@@ -3,7 +3,6 @@
 import json
 import shutil
 import subprocess
-import sys
 from collections import Counter
 from pathlib import Path
 
@@ -71,7 +70,6 @@ def test_a_robot_without_links_is_a_problem(dgorl: Dgorl, log: Path, tmp_path: P
 
 
 @pytest.mark.long
-@pytest.mark.skipif(sys.platform == "win32", reason="no pseudoterminal")
 def test_a_problem_is_shown_once_on_a_terminal(tmp_path: Path) -> None:
     """The error repeats the problem only if standard output is not a terminal."""
     shown = on_terminal("doctor", tmp_path / "gone")

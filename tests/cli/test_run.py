@@ -90,7 +90,6 @@ def test_with_json_stdout_holds_only_the_summary(dgorl: Dgorl, small: Path, tmp_
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform == "win32", reason="no pseudoterminal")
 def test_progress_is_shown_only_on_a_terminal(dgorl: Dgorl, small: Path, tmp_path: Path) -> None:
     shown = on_terminal("run", small, "--out", tmp_path / "a", "--no-report")
     localized, writing, done = (shown.rindex(text) for text in ("12/12", "writing results …", "Results:"))

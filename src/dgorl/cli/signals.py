@@ -60,9 +60,6 @@ def interruptible() -> Iterator[None]:
     A single exception is not enough, because Python discards exceptions inside destructors and garbage collector
     callbacks, and some libraries catch everything. Signals that the process was set to ignore stay ignored.
     """
-    if sys.platform == "win32":  # Windows has no interval timer.
-        yield
-        return
     defaults = {
         signal.SIGINT: signal.default_int_handler,
         signal.SIGTERM: signal.SIG_DFL,

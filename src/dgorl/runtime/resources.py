@@ -12,6 +12,7 @@ from __future__ import annotations
 import ctypes
 import gc
 import os
+import resource
 import signal
 import socket
 import stat
@@ -95,12 +96,8 @@ def stage(name: str) -> AbstractContextManager[None]:
     return _UNTIMED if watch is None else watch.stage(name)
 
 
-def peak_rss_mb() -> float | None:
-    """Return the peak resident memory of this process in MB, or None if the system does not report it."""
-    try:
-        import resource
-    except ImportError:  # Windows has no such module.
-        return None
+def peak_rss_mb() -> float:
+    """Return the peak resident memory of this process in MB."""
     if sys.platform == "linux":  # On Linux, getrusage reports the parent's peak if that was higher.
         status = Path("/proc/self/status").read_text(encoding="ascii", errors="replace")
         return int(status.partition("VmHWM:")[2].split()[0]) * 1.024e-3
@@ -258,10 +255,7 @@ def supervised_process(command: Sequence[str], **streams: Any) -> Iterator[subpr
             yield process
         finally:
             if process.poll() is None:
-                if sys.platform == "win32":
-                    process.terminate()
-                else:
-                    os.killpg(process.pid, signal.SIGTERM)
+                os.killpg(process.pid, signal.SIGTERM)
 
 
 class StopSignals:
