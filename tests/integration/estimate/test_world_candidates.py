@@ -13,7 +13,7 @@ from dgorl.estimator.output import world_candidates
 from dgorl.estimator.output.world_candidates import Candidates, prepare_candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.world.monte_carlo.clouds import Candidate
+from dgorl.estimator.world.monte_carlo.clouds import CloudMode
 from dgorl.io.written_form import read_json, write_json
 from dgorl.live.telemetry.observer import Observer
 from dgorl.replay import replay
@@ -32,7 +32,7 @@ def test_odometry_moves_a_candidate_to_the_update_whatever_arrives_later():
     store = MeasurementStore(Configuration())
     store.extend(Odometry("r1", k / 10, (k + 1) / 10, 1.0, 0.0) for k in range(83))
     store.accept(8.3, checkpoint_due=True)
-    searched = {store.view.segments[0].key: Candidates(10, [Candidate(0.6, np.array([2.0, 1.0, pi / 2]), COVARIANCE)])}
+    searched = {store.view.segments[0].key: Candidates(10, [CloudMode(0.6, np.array([2.0, 1.0, pi / 2]), COVARIANCE)])}
     find = prepare_candidates(store.view, searched, Calibration(), "r1", 8.3)
     store.extend(Odometry("r1", k / 10, (k + 1) / 10, 0.0, 1.0) for k in range(83, 120))
     store.accept(12.0, checkpoint_due=True)

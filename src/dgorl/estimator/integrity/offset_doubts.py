@@ -9,7 +9,7 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.sensors.wide_offsets import WideOffsets
 
 
-class Candidate(NamedTuple):
+class WinningOffsets(NamedTuple):
     """Wide ``offsets`` that have won every weighing of their radios from ``since`` seconds on."""
 
     offsets: WideOffsets
@@ -26,7 +26,7 @@ class OffsetDoubts:
 
     variances: Mapping[str, float | None] = field(default_factory=dict)
     since: Mapping[str, float] = field(default_factory=dict)
-    candidates: Mapping[str, Candidate] = field(default_factory=dict)
+    candidates: Mapping[str, WinningOffsets] = field(default_factory=dict)
     """For each radio, the offsets that await their confirmation."""
 
     def has(self, name: str) -> bool:
@@ -61,7 +61,7 @@ class OffsetDoubts:
         pairs = list(combinations(sorted(names), 2))
         earlier = (self.candidates[name] for name in names if name in self.candidates)
         since = min((each.since for each in earlier if each.offsets.agrees_with(offsets, pairs)), default=now)
-        return replace(self, candidates=others | dict.fromkeys(names, Candidate(offsets, since)))
+        return replace(self, candidates=others | dict.fromkeys(names, WinningOffsets(offsets, since)))
 
     def among(self, names: Set[str]) -> OffsetDoubts:
         """Return the doubts about some radios only, without any candidate."""

@@ -13,7 +13,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import Segment, SegmentKey, odometry
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
-from dgorl.estimator.world.monte_carlo.clouds import Candidate, ParticleFilter
+from dgorl.estimator.world.monte_carlo.clouds import CloudMode, ParticleFilter
 from dgorl.se2 import Array
 
 
@@ -21,7 +21,7 @@ class Candidates(NamedTuple):
     """The ``modes`` of one robot's particle filter at a keyframe. Estimates keep these, so they hold no particles."""
 
     keyframe: int
-    modes: Sequence[Candidate]
+    modes: Sequence[CloudMode]
 
 
 def collect_candidates(filters: Mapping[SegmentKey, ParticleFilter]) -> dict[SegmentKey, Candidates]:

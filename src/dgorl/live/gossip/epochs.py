@@ -30,7 +30,7 @@ MOST_RECEPTIONS = 256
 """For each epoch, the largest number of other epochs from which it is remembered to have received messages."""
 
 
-class Candidate:
+class PendingEpoch:
     """An epoch that is not accepted yet, with its newest data."""
 
     def __init__(self) -> None:
@@ -79,7 +79,7 @@ class EpochRegistry:
     def __init__(self, own: Key, fresh: float) -> None:
         self.own = own
         self.epochs: dict[str, list[int]] = {own[0]: [own[1]]}
-        self.candidates: dict[str, OrderedDict[int, Candidate]] = {}
+        self.candidates: dict[str, OrderedDict[int, PendingEpoch]] = {}
         self.distrusted: OrderedDict[Key, tuple[bytes, bytes]] = OrderedDict()
         """Epochs in which a robot signed two conflicting bundles, with those bundles as proof."""
         self._fresh = fresh
@@ -109,7 +109,7 @@ class EpochRegistry:
     def distrust(self, key: Key, signed: tuple[bytes, bytes]) -> None:
         """Reject all further data of a robot's epoch, because it signed the two conflicting bundles ``signed``."""
         self.distrusted.setdefault(key, signed)
-        self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
+        self.candidates.get(key[0], OrderedDict[int, PendingEpoch]()).pop(key[1], None)
         of_robot = [other for other in self.distrusted if other[0] == key[0]]
         if len(of_robot) > CANDIDATES:
             del self.distrusted[of_robot[0]]
@@ -120,7 +120,7 @@ class EpochRegistry:
         Return the robot's oldest epoch if it is forgotten to make room.
         """
         epochs = self.epochs.setdefault(key[0], [])
-        self.candidates.get(key[0], OrderedDict[int, Candidate]()).pop(key[1], None)
+        self.candidates.get(key[0], OrderedDict[int, PendingEpoch]()).pop(key[1], None)
         forgotten = epochs.pop(0) if len(epochs) == self.KEPT else None
         if forgotten is not None:
             self._receptions.pop((key[0], forgotten), None)
@@ -140,7 +140,7 @@ class EpochRegistry:
         epochs.remove(key[1])
         epochs.append(key[1])
 
-    def candidate(self, key: Key) -> Candidate:
+    def candidate(self, key: Key) -> PendingEpoch:
         """Return the record of a robot's newly announced epoch, and create that record if there is none.
 
         The epoch is not trusted yet, because its messages could be a replay attack. To make room, the least recently
@@ -149,15 +149,15 @@ class EpochRegistry:
         waiting = self.candidates.setdefault(key[0], OrderedDict())
         if len(self.candidates) > ROBOTS_WAITING:
             del self.candidates[next(robot for robot in self.candidates if robot != key[0])]
-        candidate = waiting.setdefault(key[1], Candidate())
+        candidate = waiting.setdefault(key[1], PendingEpoch())
         waiting.move_to_end(key[1])
         if len(waiting) > CANDIDATES:
             waiting.popitem(last=False)
         return candidate
 
-    def find_candidate(self, key: Key) -> Candidate | None:
+    def find_candidate(self, key: Key) -> PendingEpoch | None:
         """Return the data held for an epoch that is not accepted yet, or None."""
-        return self.candidates.get(key[0], OrderedDict[int, Candidate]()).get(key[1])
+        return self.candidates.get(key[0], OrderedDict[int, PendingEpoch]()).get(key[1])
 
     def note_message(self, key: Key, now: float) -> None:
         """Record a message from the robot's epoch ``key`` at ``now`` seconds, as half of the proof that it is live."""

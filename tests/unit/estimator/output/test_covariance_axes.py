@@ -10,7 +10,7 @@ from dgorl.estimator.output.team_frame import compose_team_pose, find_site_pose
 from dgorl.estimator.output.world_candidates import Candidates, prepare_candidates
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.store import MeasurementStore
-from dgorl.estimator.world.monte_carlo.clouds import Candidate
+from dgorl.estimator.world.monte_carlo.clouds import CloudMode
 from tests.support.ellipses import ellipse
 
 HEADING = 0.6
@@ -63,7 +63,7 @@ def test_the_ellipse_of_a_candidate_keeps_its_direction_while_the_robot_turns_in
     store.extend(Odometry("r1", k / 10, (k + 1) / 10, 0.0, 0.5) for k in range(20))
     store.accept(2.0, checkpoint_due=True)
     covariance = ellipse(0.3, 2.0, 0.5, 0.1)
-    searched = {store.view.segments[0].key: Candidates(0, [Candidate(1.0, POSE, covariance)])}
+    searched = {store.view.segments[0].key: Candidates(0, [CloudMode(1.0, POSE, covariance)])}
     (found,) = prepare_candidates(store.view, searched, Calibration(), "r1", 2.0)()
     assert found.pose == pytest.approx(se2.compose(POSE, (0.0, 0.0, 1.0)))
     assert found.covariance[:2, :2] == pytest.approx(covariance[:2, :2], abs=0.02)

@@ -7,7 +7,7 @@ from dgorl import Fix
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.world.fixes.alignment import body_pose
 from dgorl.estimator.world.fixes.operator_poses import _Comparison, _keep_position
-from dgorl.estimator.world.monte_carlo.clouds import Candidate
+from dgorl.estimator.world.monte_carlo.clouds import CloudMode
 from dgorl.estimator.world.monte_carlo.placing import _to_world_pose
 from dgorl.estimator.world.monte_carlo.tuning import MONTE_CARLO
 from tests.support.ellipses import ellipse
@@ -22,7 +22,7 @@ def test_a_fix_that_is_uncertain_along_its_heading_is_uncertain_ahead_of_the_rob
 
 
 def test_a_candidate_that_is_uncertain_along_its_heading_is_uncertain_ahead_of_the_robot():
-    found = Candidate(1.0, np.array([3.0, 2.0, HEADING]), ellipse(HEADING, heading=0.1))
+    found = CloudMode(1.0, np.array([3.0, 2.0, HEADING]), ellipse(HEADING, heading=0.1))
     floor = np.diag(np.square(MONTE_CARLO.least_sigmas))
     assert _to_world_pose(SegmentKey("r1", 0, 0.0), found).tangent == pytest.approx(ellipse(0.0, heading=0.1) + floor)
 

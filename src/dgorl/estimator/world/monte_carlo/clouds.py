@@ -25,7 +25,7 @@ ErrorSigmas = tuple[float, float, float, float, float]
 """The σ of a speed scale, a turn scale, a yaw rate bias, a curvature and a range offset."""
 
 
-class Candidate(NamedTuple):
+class CloudMode(NamedTuple):
     """A mode of a cloud: its probability, its world ``pose`` (3,), and a ``covariance`` (3, 3) in the world's axes."""
 
     share: float
@@ -51,9 +51,9 @@ class ParticleFilter(NamedTuple):
         return self.cloud is not None and self.cloud.misfit <= MONTE_CARLO.fitting_nats
 
     @property
-    def candidates(self) -> list[Candidate]:
+    def candidates(self) -> list[CloudMode]:
         """The likeliest first. Only a fitting cloud has any."""
-        return list(map(Candidate._make, self.cloud.modes())) if self.cloud is not None and self.is_fitting else []
+        return list(map(CloudMode._make, self.cloud.modes())) if self.cloud is not None and self.is_fitting else []
 
 
 def continue_filters(

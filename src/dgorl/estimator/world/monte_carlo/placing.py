@@ -15,7 +15,7 @@ from dgorl.estimator.tracking.track import Track
 from dgorl.estimator.world.fixes.alignment import WorldPose
 from dgorl.estimator.world.fixes.merging import propose_world_pose
 from dgorl.estimator.world.frame_record import find_track_of
-from dgorl.estimator.world.monte_carlo.clouds import Candidate, ParticleFilter
+from dgorl.estimator.world.monte_carlo.clouds import CloudMode, ParticleFilter
 from dgorl.estimator.world.monte_carlo.tuning import MONTE_CARLO
 
 Filters = Mapping[SegmentKey, ParticleFilter]
@@ -95,12 +95,12 @@ def place_found(filters: Filters, step: Step, tracks: tuple[Track, ...], held: S
     return tracks
 
 
-def _find_only(particle_filter: ParticleFilter) -> Candidate | None:
+def _find_only(particle_filter: ParticleFilter) -> CloudMode | None:
     if particle_filter.cloud is None or particle_filter.cloud.travel < MONTE_CARLO.orienting_travel_m:
         return None
     return next((each for each in particle_filter.candidates if each.share >= MONTE_CARLO.placing_share), None)
 
 
-def _to_world_pose(key: SegmentKey, found: Candidate) -> WorldPose:
+def _to_world_pose(key: SegmentKey, found: CloudMode) -> WorldPose:
     tangent = rotate_covariance(-found.pose[2], found.covariance)
     return WorldPose(key, found.pose, tangent + np.diag(np.square(MONTE_CARLO.least_sigmas)), ())
