@@ -23,7 +23,6 @@ from dgorl.estimator.pipeline.steps.judge_tracked import (
     report_discontinuities,
     report_doubts,
     report_faults,
-    report_members,
 )
 from dgorl.estimator.pipeline.steps.localize_on_map import localize_on_map, place_on_map
 from dgorl.estimator.pipeline.steps.restore_survey import restore_survey
@@ -73,7 +72,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         formation = form_graph(step.view, step.low, now)
 
     followed = follow_tracks(previous, step, failures)
-    tracked = report_members(conclude_tracking(previous, followed, formation, step), given)
+    tracked = conclude_tracking(previous, followed, formation, given, step)
     blamed = report_faults(tracked, followed.onsets, followed.evidence_nats)
     judged = check_blamed_source(blamed, followed.onsets, step)
     coasted = continue_coasting(judged, followed.coasting, view)
@@ -86,13 +85,13 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
         verified = run_verifications(questioned, given, step, failures)
         settled = check_fixes(verified, find_fix_tests(followed.runs), step)
         remembered = remember_calibration(settled)
-        split = split_components(remembered, step.view)
-        surveyed = restore_survey(report_members(split, given), step)
-        mapped = localize_on_map(report_members(surveyed, given), Step.at(surveyed.applied_to(view), now), failures)
-        merged = search_and_merge(mapped, mapped.applied_to(view), failures)
-        placed = place_on_map(report_members(merged, given), previous, Step.at(merged.applied_to(view), now), failures)
+        split = split_components(remembered, given, step.view)
+        surveyed = restore_survey(split, given, step)
+        mapped = localize_on_map(surveyed, Step.at(surveyed.applied_to(view), now), failures)
+        merged = search_and_merge(mapped, given, mapped.applied_to(view), failures)
+        placed = place_on_map(merged, previous, given, Step.at(merged.applied_to(view), now), failures)
 
-    counted = add_search_jumps(report_members(placed, given), followed.tracks, previous, view.given.status)
+    counted = add_search_jumps(placed, followed.tracks, previous, view.given.status)
     jumped = find_jumped(counted, previous)
     concluded = check_walls(renew_records(counted, jumped, step), jumped, step)
     extend_trace(concluded, followed.runs)

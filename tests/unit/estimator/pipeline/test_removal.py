@@ -177,7 +177,10 @@ def test_hypotheses_that_rest_on_data_from_before_a_fault_are_dropped():
     robots = Robots({faulty: Record(State.EXCLUDED, 40.0)})
     step = Step(MeasurementStore(Configuration()).view, dict.fromkeys((faulty, sound)), 50.0)
     before = Checkpoint(45.0, hypothesis_sets=sets, robots=robots)
-    assert conclude_tracking(before, Followed([], [], [], [], FixOutcome(())), None, step).hypothesis_sets == sets[1:]
+    assert (
+        conclude_tracking(before, Followed([], [], [], [], FixOutcome(())), None, set(), step).hypothesis_sets
+        == sets[1:]
+    )
 
 
 @pytest.mark.parametrize("cause", [None, "odometry fault", "fault"])

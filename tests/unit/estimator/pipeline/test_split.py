@@ -53,14 +53,14 @@ def test_the_world_stays_with_the_robots_that_know_it_well_or_else_best():
 
 def test_a_connected_team_does_not_part():
     checkpoint, view, _ = tracked_team()
-    assert split_components(checkpoint, view) is checkpoint
+    assert split_components(checkpoint, set(), view) == checkpoint
 
 
 def test_a_lone_robot_is_searched_for_again_and_keeps_a_dead_reckoned_pose(monkeypatch):
     checkpoint, view, (r1, r2, r3) = tracked_team()
     (track,) = checkpoint.tracks
     monkeypatch.setattr(split, "find_groups", lambda *_: [{r1, r2, WORLD_KEY}, {r3}])
-    after = split_components(replace(checkpoint, hypothesis_sets=(hypotheses_about(track, [r1, r2]),)), view)
+    after = split_components(replace(checkpoint, hypothesis_sets=(hypotheses_about(track, [r1, r2]),)), set(), view)
     assert [each.members for each in after.tracks] == [(r1, r2, WORLD_KEY)]
     assert not after.hypothesis_sets
     assert [after.robots[key].state for key in (r1, r2, r3)] == [State.CONFIRMED, State.CONFIRMED, State.SEARCHED]
@@ -87,6 +87,6 @@ def test_a_split_reports_the_sigma_of_the_least_certain_robot(monkeypatch):
     monkeypatch.setattr(split, "find_groups", lambda *_: [{r1, r2, WORLD_KEY}, {r3}])
     monkeypatch.setattr(split, "_measure_position_sigmas", lambda *_: np.array([1.0, 12.0, 3.0]))
     with collect_events(checkpoint.stamp) as events:
-        split_components(checkpoint, view)
+        split_components(checkpoint, set(), view)
     (event,) = (each for each in events if each.kind is EventKind.SPLIT)
     assert dict(event.numbers) == {"groups": 2, "sigma_m": 12.0, "limit_m": 10.0}

@@ -1,5 +1,7 @@
 """The steps of a checkpoint, each named by its verb, in the order in which ``algorithm_3`` first calls them.
 
+A step that changes the members of a track also reports that to the life cycle, so each returns a consistent checkpoint.
+
 - ``restrict`` limits a large team to one robot's neighborhood.
 - ``track`` runs the tracker.
 - ``judge_tracked`` reports what the tracker has found to the life cycle.

@@ -13,6 +13,7 @@ from dgorl.estimator.optimization.graph.component import Component, DeadReckoned
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.calibrate import calibrate
 from dgorl.estimator.pipeline.steps.judge_searched import report_fit
+from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.pipeline.steps.split import find_dead_reckoned_poses
 from dgorl.estimator.pipeline.steps.weigh_levels import adopt_levels, weigh_levels
 from dgorl.estimator.pipeline.steps.weigh_offsets import adopt_offsets, weigh_searched_offsets
@@ -28,16 +29,20 @@ from dgorl.estimator.world.frame_record import select_in_world
 from dgorl.estimator.world.monte_carlo.placing import passes_map
 
 
-def search_and_merge(checkpoint: Checkpoint, view: MeasurementView, failures: Failures) -> Checkpoint:
+def search_and_merge(
+    checkpoint: Checkpoint, given: Set[SegmentKey], view: MeasurementView, failures: Failures
+) -> Checkpoint:
     """Return the checkpoint after the search, with a track for each component that it has merged.
 
     A search that finds other levels of the robots, or other offsets of the radios, is repeated with these.
     """
     searched, other = _search_once(checkpoint, view, failures)
-    if other is None:
-        return searched
-    adopted = adopt_levels(checkpoint, other) if isinstance(other, FoundLevels) else adopt_offsets(checkpoint, other)
-    return _search_once(adopted, adopted.applied_to(view), failures)[0]
+    if other is not None:
+        adopted = (
+            adopt_levels(checkpoint, other) if isinstance(other, FoundLevels) else adopt_offsets(checkpoint, other)
+        )
+        searched, _ = _search_once(adopted, adopted.applied_to(view), failures)
+    return report_members(searched, given)
 
 
 def _search_once(

@@ -11,6 +11,7 @@ from dgorl.estimator.integrity.verdicts import select_disputed
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.steps.check_walls import select_present
+from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
@@ -34,7 +35,9 @@ def localize_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> C
     return replace(checkpoint, particle_filters={})
 
 
-def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
+def place_on_map(
+    checkpoint: Checkpoint, previous: Checkpoint, given: Set[SegmentKey], step: Step, failures: Failures
+) -> Checkpoint:
     """Return the checkpoint with a world pose for each robot that the particles have found.
 
     Stage 2 also uses the ranges between newcomers, so its poses are better. Robots on whose world poses it has agreed
@@ -49,7 +52,7 @@ def place_on_map(checkpoint: Checkpoint, previous: Checkpoint, step: Step, failu
         while select_in_world(found.tracks) != located:  # The ranges to each new member help to find the next ones.
             located = select_in_world(found.tracks)
             found = _place(_run_filters(found, step), step, held)
-        return _conclude(found, step, located - select_in_world(checkpoint.tracks))
+        return report_members(_conclude(found, step, located - select_in_world(checkpoint.tracks)), given)
     return replace(checkpoint, particle_filters={})
 
 

@@ -3,6 +3,7 @@
 The known positions are priors at the start of the beacons' trajectories, so they leave the sliding window in time.
 """
 
+from collections.abc import Set
 from dataclasses import replace
 
 import numpy as np
@@ -11,14 +12,15 @@ from dgorl.estimator.integrity.life_cycle.robots import Evidence
 from dgorl.estimator.optimization.graph.component import WORLD_POSES, Component, PoseSequence, Step, find_links
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
-from dgorl.estimator.store.segments import WORLD_KEY
+from dgorl.estimator.pipeline.steps.judge_tracked import report_members
+from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.initiation.proposals import Origin, Proposal, initiate_track
 from dgorl.estimator.tracking.track import Track
 from dgorl.measurements import START_SIGMA
 
 
-def restore_survey(checkpoint: Checkpoint, step: Step) -> Checkpoint:
+def restore_survey(checkpoint: Checkpoint, given: Set[SegmentKey], step: Step) -> Checkpoint:
     """Return the checkpoint with a track of the surveyed beacons, unless it has the world frame."""
     places = step.view.given.beacons
     if not places or any(track.component.has_world for track in checkpoint.tracks):
@@ -36,4 +38,6 @@ def restore_survey(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     component = Component({**paths, WORLD_KEY: WORLD_POSES}, covariance=covariance)
     rest = remove_robots(checkpoint, paths.keys(), Evidence.UNSUPPORTED)
     track = initiate_track(step.view, Proposal(Origin.SURVEY, component, step.now))
-    return replace(rest, tracks=(*rest.tracks, track.as_origin())) if isinstance(track, Track) else checkpoint
+    if not isinstance(track, Track):
+        return checkpoint
+    return report_members(replace(rest, tracks=(*rest.tracks, track.as_origin())), given)

@@ -9,7 +9,7 @@ Robots that know their world positions well enough do not split. After a split, 
 keeps tracking the world, and the search ignores the older measurements.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
 from itertools import combinations
 
@@ -24,6 +24,7 @@ from dgorl.estimator.optimization.graph.component import DeadReckonedPose
 from dgorl.estimator.optimization.graph.propagation import relative_to
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.removal import remove_robots
+from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.store.segments import WORLD_KEY, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
@@ -33,7 +34,7 @@ from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
 
 
-def split_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoint:
+def split_components(checkpoint: Checkpoint, given: Set[SegmentKey], view: MeasurementView) -> Checkpoint:
     """Return the checkpoint with a track for each group that has split from the rest of its component."""
     now = checkpoint.stamp
     linked = recent_contacts(view, now)
@@ -50,7 +51,7 @@ def split_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoin
         else:
             tracks.append(track)
     if not split:
-        return checkpoint
+        return report_members(checkpoint, given)
     keys = {key for track in split for key in track.component.segments}
     divided = replace(
         checkpoint,
@@ -59,7 +60,7 @@ def split_components(checkpoint: Checkpoint, view: MeasurementView) -> Checkpoin
         hypothesis_sets=tuple(each for each in checkpoint.hypothesis_sets if keys.isdisjoint(each.segments)),
         robots=checkpoint.robots.updated({key: checkpoint.robots[key]._replace(split_at=now) for key in keys}),
     )
-    return remove_robots(divided, keys - divided.tracked, Evidence.LEFT)
+    return report_members(remove_robots(divided, keys - divided.tracked, Evidence.LEFT), given)
 
 
 def find_groups(

@@ -1,6 +1,6 @@
 """The tracking steps of a checkpoint: follow the tracks of the previous one, and take over what the tracker found."""
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import replace
 from itertools import chain
 from typing import NamedTuple
@@ -9,6 +9,7 @@ from dgorl.estimate import TeamFormation
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.jumps import add_jumps, add_tag_jumps
+from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
@@ -52,7 +53,9 @@ def follow_tracks(previous: Checkpoint, step: Step, failures: Failures) -> Follo
     return Followed(runs, [run.conclude() for run in runs], alone, coasting, runner.outcome_at(step.now))
 
 
-def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamFormation, step: Step) -> Checkpoint:
+def conclude_tracking(
+    previous: Checkpoint, followed: Followed, formation: TeamFormation, given: Set[SegmentKey], step: Step
+) -> Checkpoint:
     """Return the checkpoint at the time of ``step``, with the tracks that have been followed to it."""
     # Hypotheses that rest on data from before a fault are dropped.
     oldest = step.now - 2 * CHECKPOINT_INTERVAL
@@ -75,7 +78,7 @@ def conclude_tracking(previous: Checkpoint, followed: Followed, formation: TeamF
         displaced=frozenset(),
         failed=frozenset(),
     )
-    return concluded.with_odometry_faults_of(followed.tracks, step.view.horizon(step.now))
+    return report_members(concluded.with_odometry_faults_of(followed.tracks, step.view.horizon(step.now)), given)
 
 
 def continue_tags(checkpoint: Checkpoint, followed: Followed, view: MeasurementView) -> Checkpoint:
