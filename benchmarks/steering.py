@@ -13,10 +13,9 @@ from dgorl.cli.floor_options import FLOOR_TEAM
 from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.files import OFFICE
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
-from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.simulation.scenario import Positions
 from dgorl.tools.evaluation.floor import FloorAssessment
-from dgorl.tools.evaluation.trials import assess_team
+from dgorl.tools.evaluation.trials import FloorRehearsal, assess_team
 
 TEAMS = 24
 ANCHORS = 8
@@ -50,7 +49,7 @@ def run_setups(scenario: Scenario) -> Iterator[tuple[str, FloorAssessment]]:
         "Eight planned anchors": replace(scenario, anchors=_plan(scenario.floor)),
     }
     for name, setup in setups.items():
-        yield name, assess_team(SteeredTeam(setup, Floor(setup, NAV2_PADDING_M), have_radios=setup is not scenario))
+        yield name, assess_team(FloorRehearsal(setup, Floor(setup, NAV2_PADDING_M), have_radios=setup is not scenario))
 
 
 def summarize(teams: Sequence[FloorAssessment]) -> list[str]:

@@ -77,7 +77,16 @@ if TYPE_CHECKING:
     from dgorl.simulation.people import Person
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
-    from dgorl.simulation.troubles import Kidnapping, Outage, PowerLoss, Wheels
+    from dgorl.simulation.troubles import (
+        DeadBand,
+        Kidnapping,
+        LateCommands,
+        LateData,
+        Outage,
+        PowerLoss,
+        StuckRadio,
+        Wheels,
+    )
     from dgorl.tools.fleet.live_loop import run_live
     from dgorl.tools.plotting.live import Map, draw
     from dgorl.tools.smoothing.smoother import Smoothed, smooth
@@ -92,6 +101,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "ClosedLoop",
     "Configuration",
     "ConfigurationError",
+    "DeadBand",
     "DgorlError",
     "Displacement",
     "Edge",
@@ -105,6 +115,8 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Intervention",
     "InterventionCause",
     "Kidnapping",
+    "LateCommands",
+    "LateData",
     "LearnedParameter",
     "Limits",
     "LinkState",
@@ -141,6 +153,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Status",
     "StatusLimits",
     "StopReason",
+    "StuckRadio",
     "Team",
     "TeamCalibration",
     "TeamFormation",
@@ -194,7 +207,16 @@ _MODULES = {
     "simulation.people": ("Person",),
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),
-    "simulation.troubles": ("Kidnapping", "Outage", "PowerLoss", "Wheels"),
+    "simulation.troubles": (
+        "DeadBand",
+        "Kidnapping",
+        "LateCommands",
+        "LateData",
+        "Outage",
+        "PowerLoss",
+        "StuckRadio",
+        "Wheels",
+    ),
     "tools.fleet.live_loop": ("run_live",),
     "cli.browser": ("watch",),
     "tools.smoothing.smoother": ("Smoothed", "smooth"),

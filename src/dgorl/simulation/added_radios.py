@@ -18,7 +18,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import configured_offset
 from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.floors.walls import WallKind, Walls
-from dgorl.simulation.radios import RadioModel, SimulatedRadios
+from dgorl.simulation.radios import RadioModel, SimulatedRadios, locate_anchors
 
 RATES_HZ = (0.1, 100.0)
 LONGEST_GAP_S = 1.0
@@ -37,14 +37,8 @@ def equip_team(robots: Sequence[str], configuration: Configuration, walls: WallK
     """Return radios for some robots and for the surveyed beacons of their settings, among the site map's walls."""
     random = np.random.default_rng([seed, *b"radios"])
     site_map = site_map_of(configuration)
-    anchors = {
-        name: (*at, antennas_of(configuration, name)[""][2])
-        for name, at in configuration.beacons.items()
-        if at is not None
-    }
-    return SimulatedRadios(
-        robots, anchors, None if site_map is None else Walls(site_map, walls, random), RadioModel(), random
-    )
+    obstacles = None if site_map is None else Walls(site_map, walls, random)
+    return SimulatedRadios(robots, locate_anchors(configuration), obstacles, RadioModel(), random)
 
 
 def locate_antenna(configuration: Configuration, robot: str, truth: Array, stamps: Array) -> Array:

@@ -1,6 +1,6 @@
 """UWB radios that measure one instant at a time, for robots whose paths are not known in advance.
 
-Their errors have the model of ``links``, which needs the whole paths.
+Their errors have the model of ``links``, which needs the whole paths, and rare outliers.
 """
 
 from collections.abc import Mapping, Sequence
@@ -10,8 +10,10 @@ from math import exp, inf, sqrt
 
 import numpy as np
 
+from dgorl.configuration import Configuration
 from dgorl.measurements import Range
 from dgorl.se2 import Array
+from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.floors.walls import Walls
 from dgorl.simulation.links import (
     MULTIPATH_DRIFT_M,
@@ -23,6 +25,11 @@ from dgorl.simulation.links import (
 
 LEAST_TRAVEL_M = 0.001
 """The multipath of a link stays as it is until one of its ends has moved this far."""
+LEAST_OUTLIER_M = 0.5
+OUTLIER_SPREAD_M = 0.5
+"""The size of an outlier exceeds the least by an exponential distribution with this mean."""
+SHORT_OUTLIER_SHARE = 0.2
+"""Most recorded outliers are too long."""
 
 
 @dataclass(frozen=True)
@@ -35,10 +42,28 @@ class RadioModel:
     """The standard deviation of each device's constant bias."""
     reach: float = 60.0
     """The longest range in free space."""
+    multipath: float = 1.0
+    """A factor on the slow errors."""
+    outlier_share: float = 0.003
+    """In nine public recordings, up to 0.8 % of the ranges are half a meter off their neighbors. This is the median."""
+
+    @staticmethod
+    def ideal(sigma: float) -> RadioModel:
+        """Return a radio that has only white noise."""
+        return RadioModel(sigma, bias=0.0, multipath=0.0, outlier_share=0.0)
+
+
+def locate_anchors(configuration: Configuration) -> dict[str, tuple[float, float, float]]:
+    """Return the world position (x, y, z) of the antenna of each surveyed beacon."""
+    surveyed = {name: at for name, at in configuration.beacons.items() if at is not None}
+    return {name: (at[0], at[1], antennas_of(configuration, name)[""][2]) for name, at in surveyed.items()}
 
 
 class SimulatedRadios:
-    """A radio on each robot, and at the world position (x, y, z) of each anchor. ``walls`` obstruct their links."""
+    """A radio on each robot and tag, and at the world position (x, y, z) of each anchor. ``walls`` obstruct the links.
+
+    A robot with several antennas is listed once for each, and ``antennas`` then names them. They share its bias.
+    """
 
     def __init__(
         self,
@@ -47,16 +72,22 @@ class SimulatedRadios:
         walls: Walls | None,
         model: RadioModel,
         random: np.random.Generator,
+        *,
+        antennas: Sequence[str | None] = (),
+        tags: Sequence[str] = (),
     ) -> None:
-        self._names = [*robots, *anchors]
+        self._names = names = [*robots, *tags, *anchors]
+        self._antennas = dict(enumerate(antennas))
         self._anchors = np.array(list(anchors.values()), float).reshape(-1, 3)
         self._walls = walls
         self._model = model
         self._random = random
-        pairs = [pair for pair in combinations(range(len(self._names)), 2) if pair[0] < len(robots)]
+        (self._outlier_random,) = random.spawn(1)
+        pairs = [(a, b) for a, b in combinations(range(len(names)), 2) if a < len(robots) and names[a] != names[b]]
         self._links = np.array(pairs, int).reshape(-1, 2)
-        self._has_anchor = self._links[:, 1] >= len(robots)
-        self._biases = random.normal(0.0, model.bias, len(self._names))[self._links].sum(axis=1)
+        self._is_one_way = self._links[:, 1] >= len(robots)
+        biases = {name: random.normal(0.0, model.bias) for name in dict.fromkeys(names)}
+        self._biases = np.array([biases[name] for name in names])[self._links].sum(axis=1)
         self._rough, fresh, self._drift = random.normal(size=(3, len(pairs)))
         self._smooth = (self._rough + fresh) / sqrt(2)
         self._moved_to = np.full((len(self._names), 3), inf)
@@ -64,15 +95,16 @@ class SimulatedRadios:
         self._rounds = 0
 
     def measure(self, stamp: float, positions: Array) -> list[Range]:
-        """Return a range for each link in reach, given the robots' antennas (N, 3) in the world at ``stamp`` seconds.
+        """Return a range for each link in reach, given the antennas (N, 3) in the world at ``stamp`` seconds.
 
-        A robot whose position is NaN has no ranges. Two robots take turns in measuring their link.
+        Those of the tags follow the robots'. One at NaN has no ranges. Two robots take turns in measuring their link.
         """
         radios = np.vstack([positions, self._anchors])
         self._advance_multipath(stamp, radios)
         self._rounds += 1
         noise = self._random.normal(0.0, self._model.sigma, len(self._links))
-        errors = self._biases + MULTIPATH_SIGMA_M * self._smooth + MULTIPATH_DRIFT_M * self._drift + noise
+        multipath = MULTIPATH_SIGMA_M * self._smooth + MULTIPATH_DRIFT_M * self._drift
+        errors = self._biases + self._model.multipath * multipath + noise + self._draw_outliers()
         sources, targets = self._links.T
         separations = radios[sources] - radios[targets]
         distances = np.linalg.norm(separations, axis=1)
@@ -83,12 +115,21 @@ class SimulatedRadios:
             errors[heard] += behind.nlos_bias_m
             heard = heard[distances[heard] <= behind.shorten(self._model.reach)]
         values = np.maximum(distances + errors, SHORTEST_RANGE_M)[heard].tolist()
-        is_in_order = self._has_anchor[heard] | (self._rounds % 2 == 1)
+        is_in_order = self._is_one_way[heard] | (self._rounds % 2 == 1)
         links = np.where(is_in_order[:, None], self._links[heard], self._links[heard, ::-1]).tolist()
+        names = self._names
+        antennas = self._antennas
         return [
-            Range(self._names[a], self._names[b], stamp, value, self._model.sigma)
+            Range(names[a], names[b], stamp, value, self._model.sigma, None, antennas.get(a), antennas.get(b))
             for (a, b), value in zip(links, values, strict=True)
         ]
+
+    def _draw_outliers(self) -> Array:
+        """Return a further error in meters for each link, which is nearly always zero."""
+        count = len(self._links)
+        chances, sides = self._outlier_random.uniform(size=(2, count))
+        sizes = LEAST_OUTLIER_M + self._outlier_random.exponential(OUTLIER_SPREAD_M, count)
+        return np.where(chances < self._model.outlier_share, np.copysign(sizes, sides - SHORT_OUTLIER_SHARE), 0.0)
 
     def _advance_multipath(self, stamp: float, radios: Array) -> None:
         """Let the slow errors of the links that have moved change. Each has unit variance."""

@@ -1,7 +1,7 @@
 """What can befall the robots of a closed loop, and the limits of their wheels. Times are seconds of the simulation."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from math import inf, isfinite
 from numbers import Real
 
@@ -9,6 +9,9 @@ import numpy as np
 
 from dgorl.errors import ConfigurationError
 from dgorl.se2 import Array
+
+_ROUNDING_S = 1e-9
+"""A delay of whole steps must not take one step more."""
 
 
 def _expect_time(owner: object, **values: float) -> None:
@@ -61,7 +64,78 @@ class Kidnapping:
             raise ConfigurationError(f"Kidnapping: pose must be a finite (x, y, theta), got {self.pose!r}")
 
 
-Trouble = Outage | PowerLoss | Kidnapping
+@dataclass(frozen=True)
+class Episode:
+    """A trouble of a ``robot`` that begins ``at`` this time, and may end."""
+
+    robot: str
+    at: float
+    duration: float = field(default=inf, kw_only=True)
+    """In seconds. By default, the trouble never ends."""
+
+    def __post_init__(self) -> None:
+        _expect_time(self, at=self.at)
+        if self.duration != inf:
+            _expect_time(self, duration=self.duration)
+
+
+@dataclass(frozen=True)
+class Latency(Episode):
+    """An episode in which something waits in a queue. The queue empties at once when the episode ends."""
+
+    delay: float
+    """In seconds."""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        _expect_time(self, delay=self.delay)
+
+    def postpone(self, now: float) -> float:
+        """Return the time in seconds at which the queue releases what enters it at ``now``."""
+        return min(now + self.delay, self.at + self.duration) - _ROUNDING_S
+
+
+@dataclass(frozen=True)
+class LateData(Latency):
+    """The measurements of a ``robot`` and of its links arrive late, from the time ``at`` on.
+
+    They reach every estimator after the ``delay``, with their true timestamps.
+    """
+
+    only_ranges: bool = False
+    """Whether its odometry and its gyro stay on time."""
+
+
+@dataclass(frozen=True)
+class LateCommands(Latency):
+    """The base of a ``robot`` obeys each command only after a ``delay``, from the time ``at`` on."""
+
+
+@dataclass(frozen=True)
+class StuckRadio(Episode):
+    """The radio of a ``robot`` hangs ``at`` this time. Each of its links repeats one range, with new timestamps."""
+
+
+@dataclass(frozen=True)
+class DeadBand(Episode):
+    """From the time ``at`` on, each wheel of a ``robot`` stands while it is asked for less than a ``speed``."""
+
+    speed: float
+    """In m/s. The distance between the wheels is the ``track`` of ``Wheels``."""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if not isinstance(self.speed, Real) or not 0 <= float(self.speed) < inf:
+            raise ConfigurationError(f"DeadBand: speed must be at least 0 m/s, got {self.speed!r}")
+
+    def apply(self, v: float, omega: float, track: float) -> tuple[float, float]:
+        """Return the speed and the turn rate that remain of a command."""
+        wanted = v - omega * track / 2, v + omega * track / 2
+        left, right = (each if abs(each) >= self.speed else 0.0 for each in wanted)
+        return (left + right) / 2, (right - left) / track
+
+
+Trouble = Outage | PowerLoss | Kidnapping | LateData | LateCommands | StuckRadio | DeadBand
 
 
 @dataclass(frozen=True)

@@ -19,10 +19,9 @@ from dgorl.live.team_file import TeamFile
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.replay import replay
 from dgorl.simulation.floors.floor import Floor
-from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.tools.evaluation.recommendation import TOLERANCE
 from dgorl.tools.evaluation.records import collect
-from dgorl.tools.evaluation.trials import run_trial
+from dgorl.tools.evaluation.trials import FloorRehearsal, run_trial
 from dgorl.tools.plotting.mounting import LABEL_ROOM_PT, place_labels
 from tests.cli.pages.browser import opened
 from tests.support.commandline import Dgorl
@@ -193,7 +192,7 @@ def test_the_report_begins_with_the_floor(browser: Browser, dgorl: Dgorl, tmp_pa
 def test_the_robots_have_steered_by_what_a_replay_of_their_log_gives() -> None:
     options = "--floor office --robots 2 --minutes 0.3 --speed 1.2 --odometry-type skid_steer --anchor-height 2"
     scenario = scenario_of(*options.split(), "--anchors", "1,1 29,17")
-    trial = run_trial(SteeredTeam(scenario, Floor(scenario)))
+    trial = run_trial(FloorRehearsal(scenario, Floor(scenario)))
     settings = trial.log.settings()
     assert (settings.odometry["default"], settings.antennas["a1"][2]) == ("skid_steer", 2.0)
     replayed = collect(replay(trial.log, settings, initial="unknown"), trial.log.truth)

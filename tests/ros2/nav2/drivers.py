@@ -15,7 +15,7 @@ from dgorl.measurements import Movement
 from dgorl.se2 import Array
 from dgorl.sensing.rest import motion_of
 from dgorl.simulation.closed_loop import ClosedLoop
-from dgorl.simulation.robots import SimulatedRobots
+from dgorl.simulation.rehearsal import Rehearsal
 from tests.ros2.nav2.site import measure_path
 
 STEP_S = 0.1
@@ -35,7 +35,7 @@ class Drivers:
         self.T_odom_base: Array = np.zeros(3)
         self._name = name
         self._node = node
-        self._base = SimulatedRobots(ClosedLoop({name: start}, seed=seed, rate=1 / STEP_S))
+        self._base = Rehearsal(ClosedLoop({name: start}, seed=seed, rate=1 / STEP_S))
         self._random = np.random.default_rng([seed, 1])
         self._gyro_bias = self._random.normal(0.0, GYRO_SIGMA)
         self._peers = [each for each in radios if each != name]

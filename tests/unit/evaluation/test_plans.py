@@ -11,7 +11,7 @@ from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
 from dgorl.simulation.floors.driver import Contact
 from dgorl.simulation.floors.floor import Floor
 from dgorl.tools.evaluation import plans
-from dgorl.tools.evaluation.driving import Driving, group_contacts, score_driving
+from dgorl.tools.evaluation.driving import Driving, group_contacts
 from dgorl.tools.evaluation.floor import assess_floor
 from dgorl.tools.evaluation.passages import Passage
 from dgorl.tools.evaluation.plan_report import describe_plan, tabulate_plan
@@ -100,7 +100,7 @@ def test_a_stop_counts_as_the_route_that_it_costs(tmp_path):
     first.driven_m = 90.0
     first.limited_m = 5.0
     second.without_permit_s = 10.0 / scenario.speed
-    assert score_driving(team, team.record().truth).restricted_shares == [pytest.approx(0.15)]
+    assert team.score(team.to_log().truth).restricted_shares == [pytest.approx(0.15)]
 
 
 @pytest.mark.long
@@ -109,7 +109,7 @@ def test_only_a_close_comparison_drives_further_rounds(tmp_path, monkeypatch, ex
     seeds = []
 
     def assess_team(team, _):
-        driving = score_driving(team, team.record().truth)
+        driving = team.score(team.to_log().truth)
         seeds.append(team.scenario.seed)
         close = excess * (0.8 + 0.3 * (team.scenario.seed % 2))
         share = {"no radios": 0.0, "8 anchors": close, "16 anchors": 0.0}.get(driving.setup, 0.3)

@@ -15,7 +15,7 @@ from dgorl.measurements import Range, Rssi
 from dgorl.simulation.closed_loop import ClosedLoop
 from dgorl.simulation.links import SHORTEST_RANGE_M, shadowing
 from dgorl.simulation.recording import simulate
-from dgorl.simulation.robots import SimulatedRobots
+from dgorl.simulation.rehearsal import Rehearsal
 from dgorl.simulation.scenario import Scenario
 
 
@@ -157,6 +157,6 @@ def test_no_range_is_so_short_that_a_reader_refuses_it(changes: dict[str, Any], 
 
 def test_a_closed_loop_measures_no_range_of_zero() -> None:
     loop = ClosedLoop({"r1": (0.0, 0.0, 0.0), "r2": (0.1, 0.0, 0.0)}, range_sigma=5.0)
-    robots = SimulatedRobots(loop)
+    robots = Rehearsal(loop)
     measurements = [m for k in range(40) for m in robots.step({}, k / 10, (k + 1) / 10)]
     assert min(m.range for m in measurements if isinstance(m, Range)) == SHORTEST_RANGE_M

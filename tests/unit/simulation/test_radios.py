@@ -11,7 +11,7 @@ from dgorl.simulation.links import range_noise
 from dgorl.simulation.radios import RadioModel, SimulatedRadios
 from tests.support.site_maps import map_of
 
-EXACT = RadioModel(sigma=1e-6, bias=0.0)
+EXACT = RadioModel(sigma=1e-6, bias=0.0, outlier_share=0.0)
 ANCHORS = {f"a{k}": (0.0, 0.0, 0.0) for k in range(200)}
 
 

@@ -25,13 +25,12 @@ from dgorl.errors import ConfigurationError
 from dgorl.io.output_files import check_output
 from dgorl.runtime.resources import gc_frozen
 from dgorl.simulation.floors.files import find_floor
-from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.simulation.racks import place_racks
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.saving import check_replaceable
 from dgorl.simulation.scenario import Scenario
 from dgorl.tools.evaluation.result_folder import RESULTS, planned_files
-from dgorl.tools.evaluation.trials import assess_team, count_updates, run_trial
+from dgorl.tools.evaluation.trials import FloorRehearsal, assess_team, count_updates, run_trial
 
 WAREHOUSE = Scenario(
     route="warehouse",
@@ -119,8 +118,8 @@ def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
     planned = planned_files(scenario.names, members, with_report=not options.no_report, has_map=True)
     check_output(out, RESULTS, planned=planned)
     with gc_frozen(), show_progress("driving", 2 * count_updates(scenario), errors) as advance:
-        trial = run_trial(SteeredTeam(scenario, floor), advance)
-        without_radios = assess_team(SteeredTeam(scenario, floor, have_radios=False), advance)
+        trial = run_trial(FloorRehearsal(scenario, floor), advance)
+        without_radios = assess_team(FloorRehearsal(scenario, floor, have_radios=False), advance)
     assert trial.floor.driving is not None
     log = replace(trial.log, path=out / "log")
     setup = trial.floor.driving.setup

@@ -4,5 +4,5 @@
 the building that ``indoors`` finds, and ``errands`` drives them exactly. ``walls`` obstructs the radios. ``anchors``
 finds where some can hang, and ``anchor_plan`` chooses among these. ``floor`` joins them all.
 
-In the closed loop of ``team``, each robot has a ``driver`` instead, which steers by its estimate with ``steering``.
+In a closed loop, each robot has a ``driver`` instead, which steers by its estimate with ``steering``.
 """

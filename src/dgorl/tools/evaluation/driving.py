@@ -9,8 +9,9 @@ import numpy as np
 from dgorl.io.text import counted
 from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.se2 import Array
-from dgorl.simulation.floors.driver import Contact
-from dgorl.simulation.floors.team import SteeredTeam
+from dgorl.simulation.floors.driver import Contact, Drive
+from dgorl.simulation.floors.floor import Floor
+from dgorl.simulation.scenario import Scenario
 from dgorl.tools.evaluation.recommendation import estimate_mean
 
 SAME_PLACE_M = 1.5
@@ -57,22 +58,24 @@ class Driving:
         }
 
 
-def score_driving(team: SteeredTeam, truth: Mapping[str, Array]) -> Driving:
-    """Return the score of a team that has finished its drive."""
-    drives = team.drives.values()
+def score_driving(
+    steered: Mapping[str, Drive], scenario: Scenario, floor: Floor, truth: Mapping[str, Array], *, have_radios: bool
+) -> Driving:
+    """Return the score of a team from the finished drives of its robots without a lidar."""
+    drives = steered.values()
     working_s = sum(drive.working_s for drive in drives) or np.inf
     driven_m = sum(drive.driven_m for drive in drives)
     limited_m = sum(drive.limited_m for drive in drives)
-    missed_m = team.scenario.speed * sum(drive.without_permit_s for drive in drives)
+    missed_m = scenario.speed * sum(drive.without_permit_s for drive in drives)
     return Driving(
-        setup=_name_setup(team),
+        setup=_name_setup(scenario, floor) if have_radios else "no radios",
         driven_m=driven_m,
         contacts=sorted((contact for drive in drives for contact in drive.contacts), key=lambda each: each.stamp),
         without_permit_share=sum(drive.without_permit_s for drive in drives) / working_s,
         slowed_share=sum(drive.slowed_s for drive in drives) / working_s,
-        visited_share=team.floor.planner.measure_visited(np.vstack([truth[name][:, 1:3] for name in team.steered])),
-        docks=team.floor.docks,
-        anchors=np.array(list(team.floor.anchors.values()) if team.have_radios else []).reshape(-1, 2),
+        visited_share=floor.planner.measure_visited(np.vstack([truth[name][:, 1:3] for name in steered])),
+        docks=floor.docks,
+        anchors=np.array(list(floor.anchors.values()) if have_radios else []).reshape(-1, 2),
         restricted_shares=[(limited_m + missed_m) / (driven_m + missed_m or np.inf)],
     )
 
@@ -105,9 +108,7 @@ def describe_driving(driving: Mapping[str, Any]) -> Iterator[str]:
         yield f"With {setup}, no robot touched a wall {distance}."
 
 
-def _name_setup(team: SteeredTeam) -> str:
-    if not team.have_radios:
-        return "no radios"
-    aids = ["one lidar"] if "map" in team.scenario.fixes else []
-    aids += [counted(len(team.floor.anchors), "anchor")] if team.floor.anchors else []
+def _name_setup(scenario: Scenario, floor: Floor) -> str:
+    aids = ["one lidar"] if "map" in scenario.fixes else []
+    aids += [counted(len(floor.anchors), "anchor")] if floor.anchors else []
     return " and ".join(aids)

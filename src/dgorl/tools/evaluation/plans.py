@@ -12,14 +12,13 @@ import numpy as np
 from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.simulation.floors.anchors import are_apart
 from dgorl.simulation.floors.floor import Floor
-from dgorl.simulation.floors.team import SteeredTeam
 from dgorl.simulation.scenario import Scenario
 from dgorl.tools.evaluation.driving import Driving
 from dgorl.tools.evaluation.floor import FloorAssessment
 from dgorl.tools.evaluation.passages import Passage
 from dgorl.tools.evaluation.pooling import are_one_place, has_passed, pool_rounds
 from dgorl.tools.evaluation.recommendation import Recommendation, recommend
-from dgorl.tools.evaluation.trials import OnUpdate, assess_team, count_updates
+from dgorl.tools.evaluation.trials import FloorRehearsal, OnUpdate, assess_team, count_updates
 
 ANCHOR_COUNTS = (4, 8, 16)
 NO_RADIOS = 0
@@ -124,7 +123,7 @@ def suffices(setup: FloorAssessment) -> bool:
     return is_working and not setup.passages and not driving.contacts
 
 
-def make_teams(scenario: Scenario, floor: Floor) -> list[SteeredTeam]:
+def make_teams(scenario: Scenario, floor: Floor) -> list[FloorRehearsal]:
     """Return a team for each setup, from the least to the most. ``scenario`` and ``floor`` have the most anchors.
 
     More than the fewest anchors are offered only if the floor has room to keep them apart.
@@ -133,9 +132,9 @@ def make_teams(scenario: Scenario, floor: Floor) -> list[SteeredTeam]:
     counts = [count for count in ANCHOR_COUNTS if count == ANCHOR_COUNTS[0] or are_apart(positions[:count])]
     bare = floor.with_first_anchors(0)
     return [
-        SteeredTeam(scenario, bare, have_radios=False),
-        SteeredTeam(replace(scenario, fixes=(*scenario.fixes, "map")), bare),
-        *(SteeredTeam(scenario, floor.with_first_anchors(count)) for count in counts),
+        FloorRehearsal(scenario, bare, have_radios=False),
+        FloorRehearsal(replace(scenario, fixes=(*scenario.fixes, "map")), bare),
+        *(FloorRehearsal(scenario, floor.with_first_anchors(count)) for count in counts),
     ]
 
 

@@ -44,11 +44,12 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
     if any(isinstance(each, Outage) for each in loop.troubles):
         raise ConfigurationError("live agents on one computer have no outage; rehearse that with ClosedLoop.run")
     rehearsal = Rehearsal(loop)
+    names = sorted(loop.starts)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dgorl-live-")))
-        ports = find_free_ports(2 * len(rehearsal.names))
-        write_team(folder, dict(zip(rehearsal.names, ports, strict=False)), rehearsal.configuration)
-        robots = {name: stack.enter_context(_Robot(name, folder)) for name in rehearsal.names}
+        ports = find_free_ports(2 * len(names))
+        write_team(folder, dict(zip(names, ports, strict=False)), loop.declare_people())
+        robots = {name: stack.enter_context(_Robot(name, folder)) for name in names}
         for robot, port in zip(robots.values(), reversed(ports), strict=False):
             robot.start(port, loop.radius, make_controller)
         for robot in robots.values():
@@ -75,7 +76,8 @@ def _run(loop: ClosedLoop, rehearsal: Rehearsal, robots: Mapping[str, _Robot], s
         answers = {name: answer for name in rehearsal.alive if (answer := robots[name].answer) is not None}
         commands = {name: command for name, (_, command) in answers.items()}
         estimates = {name: estimate for name, (estimate, _) in answers.items()}
-        yield LoopStep(now, rehearsal.truth, estimates, commands, False, rehearsal.contacts, rehearsal.touching)
+        bodies = rehearsal.robots
+        yield LoopStep(now, bodies.truth, estimates, commands, False, bodies.contacts, bodies.touching)
 
 
 class _Robot(ExitStack):

@@ -12,7 +12,7 @@ from dgorl.estimate import TeamPose, WorldStatus, WorldVerdict
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
-from dgorl.simulation.floors.team import SteeredTeam
+from dgorl.tools.evaluation.trials import FloorRehearsal
 from tests.support.site_maps import map_of
 
 
@@ -26,12 +26,12 @@ def scenario(tmp_path):
 
 def drive(scenario, error=0.0, sigma=0.02, status=WorldStatus.USABLE, **options):
     """Return a team that was given poses with an error across the door."""
-    team = SteeredTeam(scenario, Floor(scenario, NAV2_PADDING_M), **options)
+    team = FloorRehearsal(scenario, Floor(scenario, NAV2_PADDING_M), **options)
     covariance = sigma**2 * np.eye(3)
     for now in np.arange(0.0, scenario.duration + 0.1, 0.5):
         team.advance(now)
         estimates = {}
-        for name, truth in zip(scenario.names, team._poses[-1], strict=True):
+        for name, truth in team.truth.items():
             is_before_door = not team.drives[name].contacts if name in team.steered else True
             pose = TeamPose("world", truth + np.array([0, error * is_before_door, 0]), covariance, covariance, 0)
             alone = {"peers": {}, "twist": (0.0, 0.0, 0.0), "team_frame_status": None}
@@ -44,7 +44,7 @@ def drive(scenario, error=0.0, sigma=0.02, status=WorldStatus.USABLE, **options)
 def test_exact_poses_lead_through_a_door_without_a_contact(scenario, speed):
     team = drive(replace(scenario, speed=speed))
     assert [(each.contacts, each.slowed_s, each.without_permit_s) for each in team.drives.values()] == [([], 0, 0)] * 2
-    assert team.record().truth["r1"][:, 1].max() > 12.7
+    assert team.to_log().truth["r1"][:, 1].max() > 12.7
 
 
 @pytest.mark.parametrize(("sigma", "speed"), [(0.02, 0.5), (0.2, HARMLESS_SPEED)])
@@ -52,7 +52,7 @@ def test_a_wrong_pose_leads_into_the_door_post_and_an_honest_one_does_so_slowly(
     team = drive(scenario, error=0.4, sigma=sigma)
     (contact,) = team.drives["r1"].contacts
     assert (contact.x, contact.y, contact.speed_m_s) == pytest.approx((9.9, 4.6, speed), abs=0.12)
-    path = team.record().truth["r1"][:, 1:3]
+    path = team.to_log().truth["r1"][:, 1:3]
     assert team.floor.planner.clearance.at(path).min() >= scenario.robot_radius
     assert path[-1, 0] > 10.2
 
@@ -62,19 +62,19 @@ def test_a_robot_stands_without_a_permit_unless_it_has_a_lidar(scenario, changes
     team = drive(replace(scenario, steps=20, fixes=("docks", "map")), **changes)
     assert team.drives.keys() == {"r2"}
     assert team.drives["r2"].without_permit_s == team.drives["r2"].working_s == 5.0
-    truth = team.record().truth
+    truth = team.to_log().truth
     assert not np.ptp(truth["r2"][:, 1:], axis=0).any()
     assert np.ptp(truth["r1"][:, 1]) > 1.0
 
 
 def test_an_operator_drives_a_robot_that_has_no_first_pose_and_that_does_not_count(scenario):
     team = drive(replace(scenario, steps=20, fixes=()), status=WorldStatus.NO_POSE)
-    assert np.ptp(team.record().truth["r1"][:, 1]) > 1.0
+    assert np.ptp(team.to_log().truth["r1"][:, 1]) > 1.0
     assert (team.drives["r1"].driven_m, team.drives["r1"].without_permit_s) == (0.0, 5.0)
 
 
 def test_a_team_without_radios_learns_nothing_of_the_truth_outside_its_docks(scenario):
-    log = drive(scenario, error=0.4, have_radios=False).record()
+    log = drive(scenario, error=0.4, have_radios=False).to_log()
     assert not [m for m in log.measurements if isinstance(m, Range) or (isinstance(m, Fix) and m.stamp > 0)]
 
 
