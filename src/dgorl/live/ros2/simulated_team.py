@@ -1,6 +1,6 @@
 """Simulated robots as ROS 2 drivers: they publish the time, odometry and ranges, and obey velocity commands."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -20,7 +20,7 @@ from dgorl.logs.bags.mapping import MAP_FRAME
 from dgorl.measurements import WORLD, Displacement, Movement, Range
 from dgorl.se2 import Array
 from dgorl.simulation.closed_loop import ClosedLoop
-from dgorl.simulation.robots import SimulatedRobots
+from dgorl.simulation.rehearsal import Rehearsal
 
 RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
 LEADER = "r1"
@@ -72,7 +72,7 @@ class SimulatedTeam:
     def __init__(
         self, loop: ClosedLoop, nodes: Mapping[str, Node], leader_speed: float, *, amcl: SimulatedAmcl | None = None
     ) -> None:
-        self._loop, self._robots, self._nodes = loop, SimulatedRobots(loop), nodes
+        self._loop, self._robots, self._nodes = loop, Rehearsal(loop), nodes
         self._leader_speed, self._now = leader_speed, 0.0
         self._odometry = {name: np.zeros(3) for name in nodes}
         self._commands: dict[str, tuple[float, tuple[float, float]]] = {}
@@ -105,9 +105,8 @@ class SimulatedTeam:
             self._now = now
             for measured in self._robots.step(self._current_commands(), before, now):
                 if isinstance(measured, Range):
-                    # The two ends of a link take turns, as radios do that share one channel.
-                    self._publish_range(measured, (measured.robot, measured.peer)[:: 1 if k % 2 else -1])
-                else:
+                    self._publish_range(measured)
+                elif isinstance(measured, Movement):
                     self._publish_odometry(measured)
             for name, pose in (truth := self._robots.truth).items():
                 message = {"header": messages.header(now, WORLD), "pose": messages.planar_pose(pose.tolist())}
@@ -166,10 +165,10 @@ class SimulatedTeam:
             transform = messages.transform(header, Frames().odom_of(LEADER), amcl.T_map_odom.tolist())
             node.publish("/tf", {"transforms": [transform]})
 
-    def _publish_range(self, measured: Range, ends: Sequence[str]) -> None:
-        (robot, peer), frame = ends, Frames().base_of(ends[0])
-        message = {"header": messages.header(measured.stamp, frame), "range": measured.range}
-        self._nodes[robot].publish(f"/{robot}/uwb/{peer}", message | {"max_range": FARTHEST_RANGE_M})
+    def _publish_range(self, measured: Range) -> None:
+        robot = measured.robot
+        message = {"header": messages.header(measured.stamp, Frames().base_of(robot)), "range": measured.range}
+        self._nodes[robot].publish(f"/{robot}/uwb/{measured.peer}", message | {"max_range": FARTHEST_RANGE_M})
 
     def _publish_odometry(self, step: Movement) -> None:
         name, duration, frames = step.robot, step.end - step.start, Frames()
