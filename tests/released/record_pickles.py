@@ -88,6 +88,8 @@ def instances() -> Iterator[Any]:
     yield make("Person", route=((0.0, 0.0), (2.0, 1.0)))
     yield make("ClosedLoop", starts={"r1": (0.0, 0.0, 0.0), "r2": (3.0, 0.0, 0.0)})
     yield from (make(name, at=1.0, pose=(1.0, 2.0, 0.5)) for name in ("Outage", "PowerLoss", "Kidnapping", "Wheels"))
+    troubles = ("LateData", "LateCommands", "StuckRadio", "DeadBand")
+    yield from (make(name, at=1.0, delay=0.5, speed=0.1) for name in troubles)
     yield make("FreshData", ranges=((0.1, 4.0),))
     yield make("Intervention", cause="peer", reason="r2 is 0.70 m away")
     yield make("Permit", stop_reason="none", reason="", speed_limit=0.1, valid_until=7.0, margin=3.0, close_peers=())

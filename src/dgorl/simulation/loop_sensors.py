@@ -42,15 +42,12 @@ class SimulatedSensors:
         robots, antennas = zip(*self._mounts, strict=True)
         tags = sorted(world.people)
         self._mounts |= {(tag, None): (0.0, 0.0, antennas_of(configuration, tag)[""][2]) for tag in tags}
-        self._radios = models.radio and SimulatedRadios(
-            robots,
-            locate_anchors(configuration),
-            models.walls,
-            models.radio,
-            scenario.generator("radios"),
-            antennas=antennas,
-            tags=tags,
-        )
+        self._radios: SimulatedRadios | None = None
+        if models.radio is not None:
+            anchors = locate_anchors(configuration)
+            self._radios = SimulatedRadios(
+                robots, anchors, models.walls, models.radio, scenario.generator("radios"), antennas=antennas, tags=tags
+            )
         self._last_ranges: dict[frozenset[Antenna], float] = {}
         self._waiting: list[tuple[float, Measurement]] = []
         """The late measurements, each with the time at which it arrives."""
