@@ -1,7 +1,5 @@
 """DGORL: relative localization of robot teams by distributed graph optimization."""
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Any

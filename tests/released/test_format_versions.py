@@ -1,7 +1,5 @@
 """Every file is written in the newest version of its format, and keeps its content."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Programs of 0.13.0 and the data of all releases keep working. ``record.py`` wrote the fixtures."""
 
-from __future__ import annotations
-
 import base64
 import json
 import pickle

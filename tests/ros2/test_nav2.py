@@ -1,7 +1,5 @@
 """The shipped launch file drives simulated robots with the real Nav2, through the mishaps of a working day."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from importlib.util import find_spec
 from math import dist, inf

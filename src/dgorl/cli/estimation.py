@@ -1,7 +1,5 @@
 """The options that ``run`` and ``fleet`` share: which data to use, how to estimate and what to score against."""
 
-from __future__ import annotations
-
 import dataclasses
 from dataclasses import dataclass
 from math import inf

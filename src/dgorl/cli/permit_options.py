@@ -1,7 +1,5 @@
 """The options of the drive permit, which ``dgorl agent`` and ``dgorl ros2`` share."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 from pathlib import Path

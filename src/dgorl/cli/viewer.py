@@ -1,7 +1,5 @@
 """The live view of ``dgorl monitor --viewer``, shown in a window or written repeatedly to a PNG file."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING

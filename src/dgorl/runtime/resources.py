@@ -7,8 +7,6 @@ Stage timing is off unless a caller starts a stopwatch, and it never changes an 
     watch.seconds["expansion"]
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import os

@@ -1,7 +1,5 @@
 """Open pages in Chromium, and fail the test on any console error or warning."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator

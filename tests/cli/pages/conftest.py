@@ -1,7 +1,5 @@
 """All page tests share one browser."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

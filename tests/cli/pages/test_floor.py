@@ -1,7 +1,5 @@
 """One command goes from a user's map to a report, and leaves that map alone."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import TYPE_CHECKING

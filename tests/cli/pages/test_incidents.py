@@ -1,7 +1,5 @@
 """The report shows gaps, faults and times of day."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The live page shows the latest snapshot, and only to requests that carry the token."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import urllib.error

@@ -1,7 +1,5 @@
 """The report works in a browser, for every viewpoint and time, on desktop and phone screens."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Commands and pages show the site and wrong fixes."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

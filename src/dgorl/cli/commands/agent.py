@@ -6,8 +6,6 @@ Examples:
   dgorl agent --robot world --team site.yaml --stdin
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Callable, Sequence

@@ -9,8 +9,6 @@ Examples:
   dgorl ros2 --robot r2 --team team.yaml --topic-map topics.yaml --localizer
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -7,8 +7,6 @@ Examples:
   dgorl ros2radios --team team.yaml --topic-map topics.yaml --use-sim-time
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from dataclasses import dataclass

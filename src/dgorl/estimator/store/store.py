@@ -3,8 +3,6 @@
 The store behaves like a set. Neither the order of arrival nor duplicates have any effect on its content.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

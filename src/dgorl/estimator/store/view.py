@@ -1,7 +1,5 @@
 """What the estimator reads: the accepted measurements, together with the sensor models that apply to them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain

@@ -7,8 +7,6 @@ If the estimator raises an exception, the agent continues and retries within 5 s
 where it would recur forever. After each further failure, the estimator is therefore restarted with less past data.
 """
 
-from __future__ import annotations
-
 import time
 import traceback
 from collections import Counter, deque

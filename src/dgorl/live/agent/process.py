@@ -1,7 +1,5 @@
 """The process around an agent: its main loop, clock, inputs, outputs and signals."""
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -1,7 +1,5 @@
 """The fallback for machines without ROS: it speaks DDS through ``rosless``, and implements ``middleware.Node``."""
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

@@ -1,7 +1,5 @@
 """Find the definitions with which a topic's messages can be decoded."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Keep the robots' recent odometry poses, from which the transforms between their ``odom`` frames follow."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Sequence

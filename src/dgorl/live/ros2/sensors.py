@@ -1,7 +1,5 @@
 """Convert a topic's messages to the agent's JSON lines, with the same topic map and conventions as for bags."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """An open ROS bag: the topics and messages of one or more files in any of the container formats."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager

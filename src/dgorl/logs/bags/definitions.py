@@ -1,7 +1,5 @@
 """Message definitions: those stored in a bag, those of ROS itself, and those in a folder of ``.msg`` files."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path

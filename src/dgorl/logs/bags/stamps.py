@@ -1,7 +1,5 @@
 """Reads the timestamp that a message's sender gave it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

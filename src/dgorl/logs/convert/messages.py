@@ -4,8 +4,6 @@ The definitions are derived from the classes and stored in the MCAP file, so tha
 optional field becomes a list with zero or one element. Timestamps stay in seconds, without rounding.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import fields

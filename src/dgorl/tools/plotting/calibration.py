@@ -1,7 +1,5 @@
 """Draw the figure of ``dgorl calibrate``: one row per sensor, with the measurements, the fit and the residuals."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Draw error_EGO.png: the error, 95 % bound and status over time of one robot's estimate of each other robot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Draws a floor in the colors of the world poses' errors."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import ceil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Transform one robot's relative estimates into a common frame for drawing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Draw the estimate of one update: the robots and tags, the measurements between them, and any outliers."""
 
-from __future__ import annotations
-
 from itertools import cycle
 from typing import TYPE_CHECKING
 

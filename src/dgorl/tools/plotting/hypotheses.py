@@ -1,7 +1,5 @@
 """Draw the candidate poses of ambiguous peers, and 95 % confidence ellipses."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Place robot names on a map where they hide the least of the drawing."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

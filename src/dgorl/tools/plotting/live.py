@@ -1,7 +1,5 @@
 """Draw a map of one robot's current estimate, for notebooks and the monitor window."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from io import BytesIO

@@ -1,7 +1,5 @@
 """Draws the sheets with which someone mounts planned anchors. They are legible in black and white, on A4 or Letter."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import ceil, sqrt, tau
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Footnotes for figures, which list the peers that are not tracked at the end, with reasons and suggestions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from textwrap import shorten
 from typing import TYPE_CHECKING

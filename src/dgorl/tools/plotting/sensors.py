@@ -1,7 +1,5 @@
 """Draw calibration.png: the sensor parameters that were estimated online, over time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

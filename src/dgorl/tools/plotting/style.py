@@ -1,7 +1,5 @@
 """Colors, fonts and markers that all figures share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from io import BytesIO

@@ -1,7 +1,5 @@
 """Draw trajectories.png: the team's trajectories beside the estimate of the last update."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

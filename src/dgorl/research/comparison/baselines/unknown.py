@@ -4,8 +4,6 @@ No baseline can initialize a team by itself. Each one receives the first relativ
 covariances, and then continues alone. Its world frame is the first robot's body frame at that time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Draw the RMSE, baseline and CPU figures of the paper's experiment from its result tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Draw how the distributed optimizers converge, over message rounds and over bytes sent."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

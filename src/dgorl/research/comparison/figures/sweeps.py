@@ -1,7 +1,5 @@
 """Draw the parameter sweeps, each of which varies one setting of the paper's scenario."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Serve the live page from a background thread. The page is read-only and protected by a token in its URL."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import json
