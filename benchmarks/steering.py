@@ -10,7 +10,7 @@ from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl import Scenario
 from dgorl.cli.floor_options import FLOOR_TEAM
-from dgorl.permit.settings import HARMLESS_SPEED
+from dgorl.drive_permit import HARMLESS_SPEED
 from dgorl.simulation.floors.files import OFFICE
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.simulation.scenario import Positions

@@ -3,6 +3,9 @@
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+HARMLESS_SPEED = 0.15
+"""The default speed limit in m/s. Nav2 aborts a goal if a robot makes less than 0.05 m/s."""
+
 
 class StopReason(StrEnum):
     """Why a robot must not drive."""

@@ -1,15 +1,16 @@
 """The margin: the gap between a robot and a wall, divided by the σ of its position toward it. The least one counts.
 
-A node computes it too, so this module needs no SciPy, and keeps only one bit for each cell.
+A node computes it too, so this module needs no SciPy.
 """
 
-from math import ceil, cos, floor, inf, sin, tau
+from math import ceil, cos, inf, sin, tau
 
 import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.occupancy.grid import FREE, OccupancyMap
+from dgorl.occupancy.grid import OccupancyMap
+from dgorl.occupancy.walls import walls_of
 from dgorl.se2 import Array
 
 LEAST_MARGIN = 2.5
@@ -36,7 +37,7 @@ class Margins:
         self._site_map = site_map
         self._radius = radius
         self._T_grid_world = se2.inverse(np.array(site_map.origin))
-        self._is_free = np.vstack([np.packbits(strip == FREE, axis=1) for strip in site_map.strips()])
+        self._walls = walls_of(site_map)
 
     def measure(self, position: Array, covariance: Array) -> float:
         """Return the margin at a world position (2,) whose covariance (2, 2) is in the world's axes.
@@ -54,7 +55,7 @@ class Margins:
         sigmas = np.sqrt(variances.clip(LEAST_VARIANCE))
         margin = inf
         for searched_m in SEARCHED_M:
-            cells = self._find_walls(row, column, ceil((self._radius + searched_m) / self._site_map.resolution))
+            cells = self._walls.find_cells(row, column, ceil((self._radius + searched_m) / self._site_map.resolution))
             margin = self._find_least(cells, searched_m, axes, sigmas)
             if margin * sigmas[-1] <= searched_m:  # No farther wall can have a smaller one.
                 break
@@ -88,27 +89,6 @@ class Margins:
 
         nearest = measure_cells(gaps == gaps.min())
         return measure_cells(gaps <= max(min(nearest * sigmas[-1], searched_m), gaps.min()))
-
-    def _find_walls(self, row: float, column: float, reach: int) -> Array:
-        """Return the centers (N, 2) of the walls' outer cells within ``reach`` cells, in meters from a position."""
-        height, width = self._site_map.shape
-        # One row and one column beyond the map stand for its outside.
-        rows = np.arange(max(floor(row) - reach, -1), min(floor(row) + reach, height) + 1)
-        columns = np.arange(max(floor(column) - reach, -1), min(floor(column) + reach, width) + 1)
-        inner_rows = rows.clip(0, height - 1)
-        inner_columns = columns.clip(0, width - 1)
-        packed = self._is_free[np.ix_(inner_rows, inner_columns // 8)]
-        is_free = (packed & (128 >> inner_columns % 8).astype(np.uint8)) > 0
-        is_free &= (rows == inner_rows)[:, None] & (columns == inner_columns)
-        is_outer = np.zeros_like(is_free)
-        is_outer[floor(row) - rows[0], floor(column) - columns[0]] = True  # The robot may be inside a wall.
-        is_outer[1:] |= is_free[:-1]
-        is_outer[:-1] |= is_free[1:]
-        is_outer[:, 1:] |= is_free[:, :-1]
-        is_outer[:, :-1] |= is_free[:, 1:]
-        i, j = np.nonzero(is_outer & ~is_free)
-        offsets = np.column_stack([columns[j] + 0.5 - column, rows[i] + 0.5 - row])
-        return np.asarray(self._site_map.resolution * offsets)
 
 
 class MarginWatch:

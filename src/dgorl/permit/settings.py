@@ -4,11 +4,9 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from dgorl.configuration import Configuration, site_map_of
+from dgorl.drive_permit import HARMLESS_SPEED
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.occupancy.margin import NAV2_RADIUS_M
-
-HARMLESS_SPEED = 0.15
-"""The default speed limit in m/s. Nav2 aborts a goal if a robot makes less than 0.05 m/s."""
 
 MarginResponse = Literal["slow", "stop", "ignore"]
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import numpy as np
 
+from dgorl.drive_permit import HARMLESS_SPEED
 from dgorl.io.text import counted
-from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.se2 import Array
 from dgorl.simulation.floors.driver import Contact, Drive
 from dgorl.simulation.floors.floor import Floor

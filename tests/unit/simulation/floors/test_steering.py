@@ -8,9 +8,9 @@ import pytest
 
 from dgorl import Fix, Range
 from dgorl.cli.floor_options import FLOOR_TEAM
+from dgorl.drive_permit import HARMLESS_SPEED
 from dgorl.estimate import TeamPose, WorldStatus, WorldVerdict
 from dgorl.occupancy.files import MAP_FILE, write_map
-from dgorl.permit.settings import HARMLESS_SPEED
 from dgorl.simulation.floors.floor import NAV2_PADDING_M, Floor
 from dgorl.tools.evaluation.trials import FloorRehearsal
 from tests.support.site_maps import map_of
