@@ -17,6 +17,7 @@ from dgorl.permit.issuer import PermitIssuer, stop_for_carrying
 from dgorl.permit.settings import PermitSettings
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.runtime.deferred import changed
+from dgorl.sensing.screening import StreamScreen
 
 LARGEST_DRIFT = 1e-3
 """The clock of a microcontroller is taken to be slow by at most this share."""
@@ -60,6 +61,7 @@ class Hub:
         """They share their measurements, so ``dgorl.record`` of any one records the team."""
         self._issuers = {name: PermitIssuer(name, PermitSettings(team.configuration)) for name in names}
         self._robots = {name: _Robot() for name in names}
+        self._screen = StreamScreen(team.history.rejected)
         self._updated_at = -inf
 
     def add_line(self, robot: str, line: bytes, now: float) -> None:
@@ -76,7 +78,7 @@ class Hub:
                 state.is_carried = False
             elif isinstance(each, Carried):
                 state.is_carried = True
-            elif state.is_carried and isinstance(each, Movement | YawRate):
+            elif isinstance(each, Measurement) and not self._is_usable(each, state):
                 continue
             elif isinstance(each, Movement):
                 self.localizers[robot].add(_continue_odometry(state, each))
@@ -93,6 +95,12 @@ class Hub:
             self._updated_at = now
         found = {name: each.update(now) if is_update else each.predict(now) for name, each in self.localizers.items()}
         return {name: self._attach_permit(each, now, is_update=is_update) for name, each in found.items()}
+
+    def _is_usable(self, measured: Measurement, state: _Robot) -> bool:
+        """Return whether a measurement passes the checks of an agent."""
+        if state.is_carried and isinstance(measured, Movement | YawRate):
+            return False
+        return self._screen.accept(measured)
 
     def _attach_permit(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
         estimate = self._issuers[estimate.robot].attach(estimate, now, is_update=is_update)
