@@ -17,6 +17,8 @@ class _Received(NamedTuple):
     estimate: Estimate
     at: float
     """The time on the monotonic clock, in seconds."""
+    own_time: float
+    """The same on the robot's clock."""
 
 
 class NewestEstimate:
@@ -48,7 +50,8 @@ class NewestEstimate:
         if (newest := self._newest) is None:
             return None
         estimate = newest.estimate
-        age = estimate.age + time.monotonic() - newest.at
+        # A simulation's clock may run faster than the computer's, or stand still.
+        age = estimate.age + max(time.monotonic() - newest.at, self._now() - newest.own_time)
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         maneuvers = {name: each for name, each in estimate.maneuvers.items() if each.duration > age}
         return changed(estimate, age=age, permit=permit, maneuvers=maneuvers)
@@ -58,4 +61,4 @@ class NewestEstimate:
             now = time.monotonic()
             newest = self._newest
             if newest is None or estimate.stamp >= newest.estimate.stamp or now - newest.at > OUTDATED_S:
-                self._newest = _Received(estimate, now)
+                self._newest = _Received(estimate, now, self._now())
