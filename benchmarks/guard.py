@@ -1,4 +1,4 @@
-"""Measures the guard in the formation example, and the time that the guard and the client take from a control loop."""
+"""Measures the guard in the formation example and under random troubles, and what a control cycle costs."""
 
 import time
 from cmath import rect
@@ -12,7 +12,9 @@ from examples.triangle import LEADER
 
 from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
+from benchmarks.troubled_teams import STUCK_M, run_troubled_team
 from dgorl import Client, ClosedLoop, Configuration, Estimate, Guard, Odometry, PowerLoss, Wheels
+from dgorl.drive_permit import HARMLESS_SPEED
 from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.telemetry.report import Prediction, read_output
 from dgorl.runtime.deferred import changed
@@ -21,6 +23,7 @@ from dgorl.tools.fleet.fleet import find_free_ports
 DECLARED = Configuration(odometry={"default": "differential"})
 SEEDS = 40
 AFTERMATH_S = 20.0
+TROUBLED_SEEDS = 300
 
 
 def measure_dead_leader(options: Options) -> str:
@@ -35,6 +38,18 @@ def measure_dead_leader(options: Options) -> str:
         contacts += step.contacts > 0
     rows = [[f"{contacts} of {len(seeds)}", number(closest)]]
     return f"{table(('Runs with a contact', 'Closest approach (m)'), rows)}\n\n{describe_seeds(seeds)}"
+
+
+def measure_troubles(options: Options) -> str:
+    """Return the table of contacts and stuck robots in teams with random troubles."""
+    seeds = options.seed_range(TROUBLED_SEEDS)
+    outcomes = [run_troubled_team(seed, min(60.0, options.seconds)) for seed in seeds]
+    impacts = [each.impact for each in outcomes if each.impact is not None]
+    hard = sum(impact > HARMLESS_SPEED for impact in impacts)
+    stuck = sum(each.least_travel_m < STUCK_M for each in outcomes)
+    header = "Runs", "With a contact up to 0.15 m/s", "With a harder one", "Hardest (m/s)", "With a stuck robot"
+    row = [str(len(seeds)), str(len(impacts) - hard), str(hard), number(max(impacts, default=0.0)), str(stuck)]
+    return f"{table(header, [row])}\n\n{describe_seeds(seeds)}"
 
 
 def measure_speed(options: Options) -> str:

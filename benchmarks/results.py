@@ -85,6 +85,7 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "tags": tags.measure,
     "active": active.measure,
     "dead_leader": guard.measure_dead_leader,
+    "troubles": guard.measure_troubles,
     "guard_speed": guard.measure_speed,
     "speed": speed.measure,
     "prediction": prediction.measure,

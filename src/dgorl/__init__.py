@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from dgorl.drive_permit import Permit, StopReason
     from dgorl.errors import ConfigurationError, DgorlError, LogError, MeasurementError, MissingExtraError
     from dgorl.estimate import (
+        Body,
         ClockState,
         Edge,
         Estimate,
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
         WorldVerdict,
     )
     from dgorl.estimator.output.chain import chain
+    from dgorl.guard.goals import Progress
     from dgorl.guard.guard import Guard
     from dgorl.guard.intervention import Intervention, InterventionCause
     from dgorl.live.client.client import Client
@@ -94,6 +96,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "WORLD",
     "Bearing",
     "Bearings",
+    "Body",
     "Client",
     "ClockState",
     "ClosedLoop",
@@ -138,6 +141,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Person",
     "PowerLoss",
     "Priors",
+    "Progress",
     "Radio",
     "Range",
     "Ranging",
@@ -188,8 +192,10 @@ _MODULES = {
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
         *("TeamFrameStatus", "TeamPose", "Witness", "WorldCandidate", "WorldStatus", "WorldVerdict", "FreshData"),
+        "Body",
     ),
     "drive_permit": ("Permit", "StopReason"),
+    "guard.goals": ("Progress",),
     "guard.guard": ("Guard",),
     "guard.intervention": ("Intervention", "InterventionCause"),
     "sensing.kinds": ("relative_position",),

@@ -274,11 +274,22 @@ class FreshData(NamedTuple):
     """Its velocity (vx, vy, omega) in its own frame according to its odometry, or None without odometry."""
     twist_age: float = 0.0
     """The seconds since that odometry."""
+    antennas: tuple[int, ...] = ()
+    """For each range, a number that is the same for the same two antennas."""
+    repeats: bool = False
+    """Whether recent ranges have arrived, but were all left out because they only repeat an earlier value."""
 
     def aged(self, elapsed: float) -> FreshData:
         """Return the same data ``elapsed`` seconds later."""
         ranges = tuple((age + elapsed, distance) for age, distance in self.ranges)
-        return FreshData(ranges, self.lever_arm, self.twist, self.twist_age + elapsed)
+        return FreshData(ranges, self.lever_arm, self.twist, self.twist_age + elapsed, self.antennas, self.repeats)
+
+
+class Body(NamedTuple):
+    """The limits of a robot or a tag: its top ``speed`` in m/s, and its top ``turn_rate`` in rad/s."""
+
+    speed: float = 1.0
+    turn_rate: float = 2.0
 
 
 @dataclass(frozen=True)
@@ -499,7 +510,7 @@ class WorldVerdict(Deferring):
 
 
 @restorable
-@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position", "world_verdict", "fresh")
+@deferrable("calibration", "maneuvers", "team_pose", "_frame_loss", "world_position", "world_verdict", "fresh", "walls")
 @dataclass(frozen=True, eq=False)
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
@@ -545,6 +556,10 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """Whether this robot may drive, and how fast. It is None in the estimates of a ``Localizer``."""
     age: float = 0.0
     """The seconds that had passed since ``stamp`` when a ``Client`` returned this estimate."""
+    bodies: Mapping[str, Body] = field(default_factory=dict, repr=False, compare=False)
+    """The limits of the team's members by name. The entry ``default`` applies to all others."""
+    walls: tuple[tuple[float, float], ...] = field(default=(), repr=False, compare=False)
+    """The nearest point (x, y) of the site map's walls in each direction, in the world frame. It needs a world pose."""
     __eq__ = same
 
     def __post_init__(self) -> None:

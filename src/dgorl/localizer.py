@@ -8,9 +8,9 @@ The estimate is a pure function of the accepted measurements, the configuration 
 4. The result is turned into the frame of one robot, and each peer gets a status.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from numbers import Real
 from threading import RLock
 from typing import NoReturn, get_args
@@ -19,13 +19,14 @@ import numpy as np
 
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
-from dgorl.estimate import Estimate, FreshData, TeamFrameStatus, TeamPose
+from dgorl.estimate import Body, Estimate, FreshData, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.fresh_data import FreshDataReader
 from dgorl.estimator.output.heights import Heights, with_own_height
 from dgorl.estimator.output.lost_reference import Failovers
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
+from dgorl.estimator.output.steering_aids import find_bodies, find_walls
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView
@@ -291,6 +292,10 @@ class Team:
             estimate = self._view(robot, state, now)
         return changed(estimate, faults=state.faults) if state.faults else estimate
 
+    @cached_property
+    def _bodies(self) -> Mapping[str, Body]:
+        return find_bodies(self.configuration)
+
     def _view(self, robot: str, state: TeamNow, now: float) -> Estimate:
         if robot == WORLD:
             return view_from_world(self._among(state.members), state, now)
@@ -302,7 +307,7 @@ class Team:
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         if locate := prepare_world_position(self._among(state.members), state, estimate):
             estimate = defer(estimate, world_position=locate)
-        located = self._locate(state, estimate, view.testimony)
+        located = self._locate(state, changed(estimate, bodies=self._bodies), view.testimony)
         if not self.frame.is_world(self.history.view, now):
             return located
         world = estimate.peers.get(WORLD)
@@ -312,6 +317,7 @@ class Team:
         return defer(
             changed(located),
             world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps, candidates),
+            walls=lambda: find_walls(self.configuration, located.team_pose),
         )
 
     def _locate(self, state: TeamNow, estimate: Estimate, testimony: Testimony) -> Estimate:

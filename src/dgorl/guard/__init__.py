@@ -1,8 +1,11 @@
-"""The collision guard, which filters a robot's commands by its estimates. It needs only NumPy.
+"""The collision guard, which drives a robot by its estimates. It needs only NumPy.
 
-``surroundings`` turns each peer into an ``obstacles.Obstacle``, from its pose or else from its ``range_history`` and
-its ``particles``. ``boundary`` does the same for the edges of a polygon. ``obstacles`` gives the speed that they allow
-in each direction, ``steering`` chooses a direction, and ``guard`` joins these steps.
+``lookout`` turns an estimate into a scene. Its ``surroundings`` make each peer an ``obstacles.Obstacle``, from its pose
+or else from its ``range_history`` and its ``particles``. The ``boundary`` is an obstacle too, and walls are ``points``.
+All of them limit the speed in each direction, with the measured ``response`` of the base.
+
+A route comes from ``goals``, or from the ``intent`` behind a command. The ``planner`` chooses a direction for it, the
+``driver`` makes that a command, and ``guard`` joins these steps.
 
 Planar vectors are complex numbers x + iy.
 """

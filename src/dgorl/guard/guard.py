@@ -1,52 +1,41 @@
 """The guard's public class."""
 
-import time
-from cmath import isfinite, rect
+from cmath import isfinite
 from collections.abc import Sequence
 from math import copysign, inf
 from numbers import Real
-from typing import NamedTuple
 
-import numpy as np
+from numpy.typing import ArrayLike
 
-from dgorl.drive_permit import Permit, StopReason
-from dgorl.errors import ConfigurationError, expect
-from dgorl.estimate import Estimate
+from dgorl.errors import ConfigurationError
+from dgorl.estimate import Estimate, Maneuver
 from dgorl.guard.boundary import Boundary
+from dgorl.guard.driver import Driver
+from dgorl.guard.goals import Approach, Arrival, Goal, Progress, locate_goal
+from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.obstacles import AHEAD, ANGLES, Brakes, Obstacle, find_speed_limits, find_threats
-from dgorl.guard.steering import Options, Steering
-from dgorl.guard.surroundings import Surroundings
+from dgorl.guard.lookout import Lookout, Scene, check_estimate
+from dgorl.guard.points import read_points
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 
-_LONGEST_S = TUNING.patience_s + TUNING.largest_impatience / TUNING.impatience
 _INVALID = Intervention(InterventionCause.INVALID_COMMAND, "the wanted command is not finite; check the controller")
+_INVALID_GOAL = Intervention(
+    InterventionCause.INVALID_COMMAND, "the goal must be finite, and its speed at least 0; check the controller"
+)
 _NO_ESTIMATE = Intervention(InterventionCause.STALE_ESTIMATE, "there is no estimate yet; check that the agent runs")
-_NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
-_NO_WORLD_POSE = Intervention(InterventionCause.NO_WORLD_POSE, "a boundary needs a world pose; set the robot's pose")
-_WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
-"""The stops of the permit that also apply in a team without a world frame."""
-
-
-class _Scene(NamedTuple):
-    """What one estimate allows. ``top_speed`` is the wanted speed, or else that of the permit."""
-
-    obstacles: list[Obstacle]
-    brakes: Brakes
-    top_speed: float
-    turning: float
-    """The robot's present turn rate in rad/s."""
+_STANDING = Maneuver(0.0, 0.0, 0.0)
 
 
 class Guard:
-    """Filters the commands of one robot, so that it keeps clear of its peers. Call it in every control cycle.
+    """Drives one robot to its goals, or filters its commands, clear of its peers. Call it in every control cycle.
 
     ``radius`` encloses the robot and ``peer_radius`` its largest peer, in meters. They are equal by default.
     ``deceleration`` is what the robot's brakes always achieve, in m/s². ``boundary`` lists the corners (x, y) of a
     polygon in the world frame that the robot must not leave. Invalid values raise ConfigurationError.
 
-    The guard knows only peers with a radio, and it is no certified safety device.
+    The guard knows only peers with a radio, the site map and the points that it is given. It is no certified
+    safety device.
     """
 
     def __init__(
@@ -65,139 +54,169 @@ class Guard:
         """Why the last command was changed, or None if it passed."""
         self.must_stop = True
         """Whether the last estimate allowed no motion at all, not even a turn or a climb."""
+        self.progress = Progress.NO_POSE
+        """How the robot fared at the last call of ``go_to`` or ``go_to_velocity``."""
         self._radius = float(radius)
         self._contact = float(radius + peer_radius)
-        self._deceleration = float(deceleration)
-        self._boundary = None if boundary is None else Boundary(boundary)
-        self._surroundings = Surroundings(self._contact)
-        self._steering = Steering()
-        self._robot: str | None = None
-        self._stamp = -inf
-        self._first_seen_at = 0.0
-        self._elapsed_s = 0.0
-        self._blocked_s = 0.0
-        """For how long hardly any direction has been open, less the time since."""
+        outline = None if boundary is None else Boundary(boundary)
+        self._lookout = Lookout(self._radius, self._contact, float(deceleration), outline)
+        self._driver = Driver(self._contact)
+        self._arrival = Arrival()
 
-    def filter(self, estimate: Estimate | None, v: float, omega: float) -> tuple[float, float]:
-        """Return the safe speed in m/s and turn rate in rad/s that are nearest to the wanted ones.
+    def go_to(
+        self,
+        estimate: Estimate | None,
+        x: float,
+        y: float,
+        speed: float,
+        *,
+        frame: str | None = None,
+        points: ArrayLike = (),
+    ) -> tuple[float, float]:
+        """Return the speed in m/s and the turn rate in rad/s that lead to the point (x, y), at up to ``speed``.
 
-        The speed is never higher than the wanted one. A detour changes the turn rate, and a robot that is too close to
-        a peer may back away. Raises ValueError for the estimate of another robot.
+        The point is in the robot's own frame, or in the ``frame`` "team", "world" or that of a peer with this name.
+        Without the pose that this needs, the robot drives its maneuver. ``progress`` says how it fares.
         """
-        scene = self._assess(estimate, complex(v), omega)
+        scene, wish = self._pursue(estimate, complex(x, y), speed, frame, points)
         if scene is None:
             return 0.0, 0.0
-        speed = scene.top_speed
-        allowed = copysign(speed, v), float(omega * speed / abs(v) if v else omega)
-        if not scene.obstacles or allowed == (0.0, 0.0):
-            self._steering.reset()
-            return allowed
-        sign = -1.0 if v < 0 else 1.0
-        options = self._plan(scene, complex(sign))
-        forward, turn_rate = self._steering.drive(options, self._stamp, (speed, allowed[1]), scene.turning)
-        if (sign * forward, turn_rate) != allowed:
-            self.intervention = options.find_culprit().explain()
-        return sign * forward, turn_rate
+        if isinstance(wish, Approach):
+            v, omega = self._driver.drive_to(scene, self._lookout.response, wish.aim, wish.speed)
+        else:
+            v, omega = self._driver.steer(scene, self._lookout.response, wish.v, wish.omega)
+        self._note_progress(wish)
+        return self._lookout.response.send(complex(v), omega, scene.permitted_speed).real, omega
 
-    def filter_velocity(self, estimate: Estimate | None, vx: float, vy: float) -> tuple[float, float]:
+    def go_to_velocity(
+        self,
+        estimate: Estimate | None,
+        x: float,
+        y: float,
+        speed: float,
+        *,
+        frame: str | None = None,
+        points: ArrayLike = (),
+    ) -> tuple[float, float, float]:
+        """Return (vx, vy, omega) in the robot's own frame, as ``go_to`` does for a robot that cannot move sideways.
+
+        The robot turns only in a maneuver.
+        """
+        scene, wish = self._pursue(estimate, complex(x, y), speed, frame, points)
+        if scene is None:
+            return 0.0, 0.0, 0.0
+        if isinstance(wish, Approach):
+            distance = abs(wish.aim)
+            velocity = self._driver.slide(scene, wish.speed * wish.aim / distance if distance else 0j, distance)
+            omega = 0.0
+        else:
+            velocity = self._driver.slide(scene, complex(wish.v))
+            omega = wish.omega
+        self._note_progress(wish)
+        velocity = self._lookout.response.send(velocity, omega, scene.permitted_speed)
+        return velocity.real, velocity.imag, omega
+
+    def filter(
+        self, estimate: Estimate | None, v: float, omega: float, *, points: ArrayLike = ()
+    ) -> tuple[float, float]:
+        """Return the safe speed in m/s and turn rate in rad/s that are nearest to the wanted ones.
+
+        The speed is never higher than the wanted one. A detour changes the turn rate, and a robot that is stuck may
+        back away. ``points`` has what a sonar or a lidar sees now, as rows (x, y) in the robot's frame.
+        Raises ValueError for the estimate of another robot.
+        """
+        scene = self._assess(estimate, abs(v), points, None if isfinite(v) and isfinite(omega) else _INVALID)
+        if scene is None:
+            return 0.0, 0.0
+        v, omega = self._driver.steer(scene, self._lookout.response, v, omega)
+        self.intervention = self._driver.intervention
+        return self._lookout.response.send(complex(v), omega, scene.permitted_speed).real, omega
+
+    def filter_velocity(
+        self, estimate: Estimate | None, vx: float, vy: float, *, points: ArrayLike = ()
+    ) -> tuple[float, float]:
         """Return the safe velocity that is nearest to the wanted one, for a robot that can move sideways.
 
-        Both are in the robot's own frame, in m/s. Heights are ignored, so a drone does not fly over a peer.
+        Both are in the robot's own frame, in m/s. A drone does not fly over a peer. It calls ``filter_climb`` next.
         """
         wanted = complex(vx, vy)
-        scene = self._assess(estimate, wanted, 0.0)
-        if scene is None or not wanted:
-            self._steering.reset()
+        scene = self._assess(estimate, abs(wanted), points, None if isfinite(wanted) else _INVALID)
+        if scene is None:
             return 0.0, 0.0
-        velocity = wanted if scene.top_speed == abs(wanted) else wanted * scene.top_speed / abs(wanted)
-        if scene.obstacles and scene.top_speed:
-            forward = wanted / abs(wanted)
-            options = self._plan(scene, forward)
-            limits = options.limits
-            detour = self._steering.choose(options, 0.0)
-            if detour is not None or limits[AHEAD] < scene.top_speed:
-                self.intervention = options.find_culprit().explain()
-                index = AHEAD if detour is None else detour
-                velocity = forward * rect(min(scene.top_speed, float(limits[index])), ANGLES[index])
+        velocity = self._lookout.response.send(self._driver.slide(scene, wanted), 0.0, scene.permitted_speed)
+        self.intervention = self._driver.intervention
         return velocity.real, velocity.imag
 
-    def _assess(self, estimate: Estimate | None, wanted: complex, omega: float) -> _Scene | None:
-        """Take an estimate, and return what it allows, or None if the robot must stop."""
-        if estimate is None:
-            self.intervention = _NO_ESTIMATE
-            self.must_stop = True
-            return None
-        age = self._find_age(estimate)
-        is_valid = isfinite(wanted) and isfinite(omega)
-        brakes = Brakes(self._deceleration, TUNING.reaction_s + estimate.age)
-        speed = abs(wanted) if is_valid else 0.0
-        obstacles = []
-        if isfinite(estimate.stamp + sum(estimate.twist)):
-            obstacles = self._surroundings.observe(estimate, brakes.distance(min(speed, TUNING.fastest_speed)))
-        else:
-            age = inf
-        permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
-        stop = self._find_stop(estimate, age, permit) if is_valid else _INVALID
-        if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
-            self._surroundings = Surroundings(self._contact)
-        self.intervention = stop
-        self.must_stop = stop is not None
-        if stop is not None:
-            return None
-        if self._boundary is not None and estimate.team_pose is not None:
-            obstacles += self._boundary.find_obstacles(estimate.team_pose, self._radius)
-        if permit is not None and permit.speed_limit is not None and permit.speed_limit < speed:
-            speed = permit.speed_limit
-            self.intervention = Intervention(InterventionCause.PERMIT, f"the permit limits the speed to {speed:g} m/s")
-        return _Scene(obstacles, brakes, speed, estimate.twist[2])
+    def filter_climb(self, estimate: Estimate | None, vz: float) -> float:
+        """Return the safe vertical speed in m/s, which is positive upward.
 
-    def _find_age(self, estimate: Estimate) -> float:
-        """Return an estimate's age in seconds. One that is given again and again ages by the computer's clock."""
-        if type(estimate) is not Estimate:
-            expect(estimate, Estimate, "the guard takes an Estimate, as guard.filter(localizer.predict(now), v, omega)")
-        if self._robot not in (None, estimate.robot):
-            raise ValueError(f"this guard follows {self._robot}, not {estimate.robot}; give each robot its own Guard")
-        self._robot = estimate.robot
-        if (
-            estimate.stamp < self._stamp - TUNING.oldest_estimate_s
-        ):  # The clock was set back, or a simulation restarted.
-            self._surroundings = Surroundings(self._contact)
-        self._elapsed_s = (
-            min(estimate.stamp - self._stamp, TUNING.oldest_estimate_s) if estimate.stamp > self._stamp else 0.0
-        )
-        if estimate.stamp != self._stamp:
-            self._stamp = estimate.stamp
-            self._first_seen_at = time.monotonic()
-            return estimate.age
-        return max(estimate.age, time.monotonic() - self._first_seen_at)
+        Call it after one of the other methods, with the same estimate.
+        """
+        if estimate is None or self.must_stop or not isfinite(vz):
+            return 0.0
+        brakes = self._lookout.find_brakes(estimate)
+        for name, peer in estimate.peers.items():
+            aside_m = self._lookout.surroundings.find_least_distance(name)
+            if (limit := find_climb_limit(peer, aside_m, copysign(1.0, vz), self._contact, brakes)) < abs(vz):
+                vz = copysign(limit, vz)
+                side = "below" if copysign(1.0, vz) < 0 else "above"
+                self.intervention = Intervention(InterventionCause.PEER, f"{name} may be right {side}", name)
+        return vz
 
-    def _find_stop(self, estimate: Estimate, age: float, permit: Permit | None) -> Intervention | None:
-        if not age <= TUNING.oldest_estimate_s:
-            reason = f"the estimate is {age:.1f} s old; check that the estimator runs and keeps up"
-            return Intervention(InterventionCause.STALE_ESTIMATE, reason)
-        own = estimate.fresh.get(estimate.robot)
-        if own is not None and (own.twist is None or own.twist_age > TUNING.oldest_own_odometry_s):
-            return _NO_ODOMETRY
-        if permit is not None and _demands_stop(permit):
-            return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
-        if self._boundary is not None and (estimate.team_pose is None or estimate.team_pose.frame != WORLD):
-            return _NO_WORLD_POSE
+    def _assess(
+        self, estimate: Estimate | None, speed: float, points: ArrayLike, fault: Intervention | None
+    ) -> Scene | None:
+        """Return what an estimate allows, or None if the robot must stop. So it must if its wish has a ``fault``."""
+        given = read_points(points, self._radius)
+        found = _NO_ESTIMATE if estimate is None else self._lookout.assess(estimate, 0.0 if fault else speed, given)
+        if isinstance(found, Scene) and fault is None:
+            self.must_stop = False
+            self.intervention = None
+            return found
+        self.must_stop = True
+        self.intervention = found if isinstance(found, Intervention) and (estimate is None or not fault) else fault
+        self._lookout.response.send(0j, 0.0, 0.0)
         return None
 
-    def _plan(self, scene: _Scene, forward: complex) -> Options:
-        """Return the options around the unit vector ``forward``."""
-        speed = max(scene.top_speed, TUNING.slowest_detour)
-        each_limit = find_speed_limits(scene.obstacles, scene.brakes, forward, self._blocked_s)
-        threats = find_threats(scene.obstacles, max(speed, self._steering.cruise), forward)
-        limits = each_limit.min(axis=0)
-        is_blocked = np.count_nonzero(limits > TUNING.creep_speed / 2) < len(limits) // 6
-        self._blocked_s = min(
-            max(self._blocked_s + (self._elapsed_s if is_blocked else -self._elapsed_s), 0.0), _LONGEST_S
-        )
-        best_speed = max(min(float(limits.max()), speed), 1e-9)
-        openness = np.minimum(limits / best_speed, 1.0) - TUNING.threat_weight * threats.max(axis=0)
-        return Options(limits, openness, scene.obstacles, forward, threats - np.minimum(each_limit / speed, 1.0))
+    def _pursue(
+        self, estimate: Estimate | None, point: complex, speed: float, frame: str | None, points: ArrayLike
+    ) -> tuple[Scene | None, Approach | Maneuver]:
+        """Return the scene, and what the robot should do in it to reach a point."""
+        fault = None if isfinite(point) and 0 <= speed < inf else _INVALID_GOAL
+        goal: Goal | Intervention = _NO_ESTIMATE
+        maneuver = None
+        if estimate is not None and fault is None:
+            check_estimate(estimate)
+            goal = locate_goal(estimate, point, frame)
+            maneuver = _find_maneuver(estimate, goal, frame, speed)
+        scene = self._assess(estimate, speed if maneuver is None else abs(maneuver.v), points, fault)
+        self.progress = Progress.DRIVING if isinstance(goal, Goal) else Progress.NO_POSE
+        if scene is None:
+            self.progress = Progress.BLOCKED if fault or isinstance(goal, Goal) else Progress.NO_POSE
+            return None, _STANDING
+        if isinstance(goal, Intervention):
+            self.intervention = goal
+        elif maneuver is None:
+            return scene, self._arrival.approach(goal, scene, speed, frame)
+        return scene, maneuver or _STANDING
+
+    def _note_progress(self, wish: Approach | Maneuver) -> None:
+        self.intervention = self.intervention or self._driver.intervention
+        if not isinstance(wish, Approach):
+            return
+        if wish.has_arrived:
+            self.progress = Progress.ARRIVED
+        elif wish.occupant is not None or self._driver.stalled_s >= TUNING.patience_s:
+            self.progress = Progress.BLOCKED
+            self.intervention = wish.occupant or self.intervention
 
 
-def _demands_stop(permit: Permit) -> bool:
-    return not permit.may_drive and (permit.has_world_frame or permit.stop_reason in _WITHOUT_WORLD_POSE)
+def _find_maneuver(estimate: Estimate, goal: Goal | Intervention, frame: str | None, speed: float) -> Maneuver | None:
+    """Return the maneuver that gains the pose which a goal needs, or that keeps the pose of its peer."""
+    maneuver = estimate.maneuvers.get(estimate.robot)
+    if isinstance(goal, Goal) and (maneuver is None or frame == WORLD or frame not in estimate.peers):
+        return None
+    if maneuver is None or not speed:
+        return _STANDING
+    share = speed / max(abs(maneuver.v), speed)
+    return Maneuver(share * maneuver.v, share * maneuver.omega, maneuver.duration)

@@ -15,6 +15,9 @@ class InterventionCause(StrEnum):
     PEER = "peer"
     UNLOCATED_PEER = "unlocated_peer"
     SILENT_PEER = "silent_peer"
+    WALL = "wall"
+    POINT = "point"
+    NO_GOAL_POSE = "no_goal_pose"
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,12 @@
 """Obstacles with an uncertain bearing, and the speeds that they allow in each direction."""
 
-from collections.abc import Sequence
-from math import exp, inf, sqrt, tau
+from collections.abc import Callable, Sequence
+from math import exp, inf, log, sqrt, tau
+from statistics import NormalDist
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.tuning import TUNING
@@ -14,13 +16,20 @@ ANGLES: Array = np.concatenate([np.arange(24), np.arange(-24, 0)]) * tau / 48
 """The directions of travel that are compared, in radians from that of the wanted velocity."""
 AHEAD = 0
 BEHIND = len(ANGLES) // 2
-_RAYS = np.exp(1j * ANGLES)
-_TURNS = np.array([_RAYS.real, _RAYS.imag])
+RAYS = np.exp(1j * ANGLES)
+_TURNS = np.array([RAYS.real, RAYS.imag])
 _DOUBLE_TURNS = np.array([np.cos(2 * ANGLES), np.sin(2 * ANGLES)]) / 2
 _TINY = 1e-9
+SAMPLES = 24
+SHARES: Array = (np.arange(SAMPLES) + 0.5) / SAMPLES
+_NORMAL = np.array([NormalDist().inv_cdf(share) for share in SHARES])
+
+Vectors = NDArray[np.complex128]
 
 _SUBJECTS = {
     InterventionCause.BOUNDARY: "the boundary is",
+    InterventionCause.WALL: "a wall of the site map is",
+    InterventionCause.POINT: "one of the given points is",
     InterventionCause.PEER: "{} is",
     InterventionCause.UNLOCATED_PEER: "{} is not located, and by its ranges",
     InterventionCause.SILENT_PEER: "{} has fallen silent, and was left",
@@ -46,6 +55,19 @@ class Obstacle(NamedTuple):
     """The speed in m/s at which it may be coming toward the robot."""
     top_speed: float = inf
     """The speed that it allows in any direction, in case its bearing is wrong. It grows with brakes above 1 m/s²."""
+    samples: Callable[[], tuple[Vectors, Vectors]] | None = None
+    """Returns its possible positions and velocities, unless its bearing is normal."""
+    clearance: float | None = None
+    """The distance that a path keeps from each of those, if that is not the ``radius``."""
+
+    def sample(self) -> tuple[Vectors, Vectors]:
+        """Return ``SAMPLES`` equally probable positions and velocities."""
+        if self.samples is not None:
+            return self.samples()
+        size = max(abs(self.direction), _TINY)
+        ray = self.direction / size
+        bearings = sqrt(max(-2 * log(size), 0.0)) * _NORMAL
+        return self.distance * ray * np.exp(1j * bearings), np.full(SAMPLES, self.velocity or -self.approach * ray)
 
     @staticmethod
     def at(
@@ -83,6 +105,11 @@ class Brakes(NamedTuple):
         lag = self.deceleration * self.reaction_s
         return sqrt(lag * lag + 2 * self.deceleration * max(room, 0.0)) - lag
 
+    def speeds(self, rooms: Array) -> Array:
+        """Return :meth:`speed` for each of several distances, none of which is negative."""
+        lag = self.deceleration * self.reaction_s
+        return np.sqrt(lag * lag + 2 * self.deceleration * rooms) - lag
+
 
 def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: complex, blocked_s: float) -> Array:
     """Return the speed (K, D) in m/s that each obstacle allows along ``ANGLES`` from the unit vector ``forward``.
@@ -113,19 +140,3 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
     limits = np.maximum(limits, creeps * (cosine < creep_cosines))
     found: Array = np.minimum(limits, top_speeds)
     return found
-
-
-def find_threats(obstacles: Sequence[Obstacle], speed: float, forward: complex) -> Array:
-    """Return how soon and how squarely each direction at a ``speed`` in m/s meets each obstacle, from 0 to 1 (K, D)."""
-    rows = []
-    for each in obstacles:
-        certainty = abs(each.direction)
-        position = each.direction / max(certainty, _TINY) * max(each.distance, _TINY) / forward
-        radius = min(each.radius + TUNING.detour_gap_m, abs(position) + _TINY)
-        rows.append((position, each.velocity / forward, radius, certainty**2))
-    positions, velocities, radii, weights = np.array(rows).T[:, :, None]
-    relative = speed * _RAYS - velocities
-    soonest = (positions * relative.conj()).real / (np.abs(relative) ** 2 + _TINY)
-    miss = np.abs(positions - relative * np.minimum(np.maximum(soonest, 0.0), TUNING.horizon_s))
-    threats: Array = weights.real * np.minimum(np.maximum(2.5 - 2.5 * miss / radii.real, 0.0), 1.0)
-    return threats

@@ -9,16 +9,14 @@ from cmath import phase, rect
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
-from math import sqrt, tau
+from math import hypot, sqrt, tau
 from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
+from dgorl.guard.obstacles import SHARES, Vectors
 from dgorl.guard.tuning import TUNING
 from dgorl.se2 import Array
-
-Vectors = NDArray[np.complex128]
 
 _N = TUNING.particles
 _STEPS = (np.arange(_N) + 0.5) / _N
@@ -68,6 +66,9 @@ class Evidence(NamedTuple):
     is_silent: bool
     speed_share: float = 1.0
     """The share of its usual speeds that it may have without odometry."""
+    late_s: float = 0.0
+    own_motion: complex = 0j
+    """The age of the new range, and how the robot has moved since."""
 
 
 class Summary(NamedTuple):
@@ -80,6 +81,11 @@ class Summary(NamedTuple):
     velocity: complex
     approach: float
 
+    @property
+    def spread(self) -> float:
+        """The standard deviation of the position along and across the line of sight together, in meters."""
+        return hypot(self.sigma, self.distance * sqrt(abs(1 - abs(self.direction) ** 2)))
+
 
 @dataclass
 class _Row:
@@ -89,6 +95,8 @@ class _Row:
     """Of their radii, in m²."""
     has_odometry: bool = True
     """If so, their headings are unit vectors, and otherwise velocities."""
+    twist: complex = 0j
+    """The factor from their headings to their velocities."""
     elapsed_s: float = 0.0
     travel_m: float = 0.0
     """The time and the travel of both robots since their last renewal."""
@@ -106,7 +114,7 @@ class Particles:
         self._noise = _draw_noise()
         self._drawn = 0
 
-    def start_on_ring(self, name: str, distance: float, place: Place | None = None) -> None:
+    def start_on_ring(self, name: str, center: complex, distance: float, place: Place | None = None) -> None:
         """Start a peer's particles at a distance in meters. Half of them keep the bearing of an earlier ``place``."""
         positions = distance * _RING
         headings = self._noise.headings[self._draw()].copy()
@@ -114,7 +122,7 @@ class Particles:
             near, turned = self._scatter(place)
             positions[::2] = (distance * near / np.abs(near))[::2]
             headings[::2] = turned[::2]
-        self._start(name, positions, headings, _Row())
+        self._start(name, center + positions, headings, _Row())
 
     def start_at(self, name: str, place: Place, coasting_s: float) -> None:
         """Start the particles of a peer whose odometry has ended. It may have kept its velocity for this long."""
@@ -133,17 +141,26 @@ class Particles:
             self._headings = np.delete(self._headings, index, 0)
             self._weights = np.delete(self._weights, index, 0)
 
+    def sample(self, name: str) -> tuple[Vectors, Vectors]:
+        """Return some equally probable positions and velocities of a peer, spread evenly over its bearings."""
+        index = self.names.index(name)
+        order = np.angle(self._positions[index]).argsort()
+        chosen = order[np.minimum(self._weights[index][order].cumsum().searchsorted(SHARES), _N - 1)]
+        return self._positions[index][chosen], self._headings[index][chosen] * self._rows[index].twist
+
     def step(self, evidence: Sequence[Evidence], motion: complex, elapsed_s: float) -> list[Summary]:
         """Follow the robot's ``motion`` in meters and the evidence of each peer, and return where these are."""
         inputs = [self._prepare(index, each, abs(motion), elapsed_s) for index, each in enumerate(evidence)]
         table = np.array(inputs).T[:, :, None]
-        twists, turns = table[:2]
-        distances, gains, precisions = table[2:].real
+        twists, turns, own_motions = table[:3]
+        lateness, distances, gains, precisions = table[3:].real
         self._headings *= turns
         velocities = self._headings * twists
         self._positions += velocities * elapsed_s - motion
-        radii = np.abs(self._positions) + 1e-9
-        rays = self._positions * (1.0 / radii)
+        since_range = velocities * lateness - own_motions if lateness.any() else None
+        measured = self._positions if since_range is None else self._positions - since_range
+        radii = np.abs(measured) + 1e-9
+        rays = measured * (1.0 / radii)
         errors = distances - radii
         likelihoods = 1.0 / (
             1.0 + precisions * errors * errors
@@ -152,6 +169,10 @@ class Particles:
         self._weights = weights = weights / weights.sum(axis=1, keepdims=True)
         radii += gains * np.minimum(errors, TUNING.largest_growth_m)
         self._positions = rays * radii
+        if since_range is not None:
+            self._positions += since_range
+            radii = np.abs(self._positions) + 1e-9
+            rays = self._positions * (1.0 / radii)
         approach = -(velocities * rays.conj()).real
         values = np.array([radii, radii * radii, approach, approach * approach])
         vectors = np.array([rays, rays * rays, velocities])
@@ -177,15 +198,16 @@ class Particles:
             turn = rect(1.0, omega * elapsed_s)
             twist = complex(vx, vy) * rect(1.0, -omega * elapsed_s / 2)
             travel_m = own_m + abs(twist) * elapsed_s
+        row.twist = twist
         row.elapsed_s += elapsed_s
         row.travel_m += travel_m
         row.variance += TUNING.range_drift**2 * travel_m + TUNING.range_drift_at_rest**2 * elapsed_s
         if evidence.distance is None:
-            return twist, turn, 0.0, 0.0, 0.0
+            return twist, turn, 0j, 0.0, 0.0, 0.0, 0.0
         total = row.variance + evidence.sigma**2
         gain = row.variance / total
         row.variance *= 1.0 - gain
-        return twist, turn, evidence.distance, gain, 1.0 / (3.0 * total)
+        return twist, turn, evidence.own_motion, evidence.late_s, evidence.distance, gain, 1.0 / (3.0 * total)
 
     def _switch_model(self, index: int, *, has_odometry: bool) -> None:
         row = self._rows[index]
@@ -210,9 +232,10 @@ class Particles:
         headings = self._headings[index].take(chosen)
         spread = sqrt(row.travel_m)
         positions += (TUNING.silent_drift if is_silent else TUNING.position_drift) * spread * noise.planar[self._draw()]
-        if not is_silent:
+        if row.has_odometry or not is_silent:
             turn = TUNING.heading_drift * spread if row.has_odometry else TUNING.wander * sqrt(row.elapsed_s)
             headings *= np.exp(1j * turn * noise.normal[self._draw()])
+        if not is_silent:
             if not row.has_odometry:
                 speeds = np.abs(headings)
                 rates = np.where(speeds > 2 * _STANDING, TUNING.speed_change_rate, 2 * TUNING.start_rate)

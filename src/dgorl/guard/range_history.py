@@ -1,9 +1,11 @@
 """The ranges to one peer, without single outliers and without the sudden excess that a reflection adds."""
 
 from collections import deque
-from collections.abc import Iterable
+from itertools import chain, repeat
 from math import exp, inf, isfinite
 
+from dgorl.estimate import FreshData
+from dgorl.guard.blockage import Blockage
 from dgorl.guard.tuning import TUNING
 
 SAME_TIME_S = 2e-3
@@ -19,6 +21,9 @@ class RangeHistory:
     def __init__(self) -> None:
         self.stamp = -inf
         """The time of the newest range in seconds."""
+        self.heard_at = -inf
+        """The time at which it arrived."""
+        self.blockage = Blockage()
         self.distance = inf
         """In meters."""
         self._last: deque[float] = deque(maxlen=3)
@@ -43,23 +48,25 @@ class RangeHistory:
         self._highest += travel_m
         self._excess *= exp(-elapsed_s / TUNING.excess_s)
 
-    def take(self, ranges: Iterable[tuple[float, float]], now: float, lever_arm: float) -> float | None:
-        """Take ranges with their ages at ``now`` seconds. Return the corrected mean of the new ones, if any."""
+    def take(self, fresh: FreshData, now: float) -> float | None:
+        """Take the fresh data of ``now`` seconds. Return the corrected mean of the new ones, if any."""
         total = 0.0
         count = 0
         since = self.stamp + SAME_TIME_S
-        for age, distance in ranges:
+        for (age, distance), antennas in zip(fresh.ranges, chain(fresh.antennas, repeat(0)), strict=False):
             if now - age > since and isfinite(distance):
                 if now - age - self.stamp > TUNING.silence_s:
                     self._last.clear()
                 self._last.append(distance)
+                self.blockage.add(antennas, distance)
                 self.stamp = now - age
+                self.heard_at = now
                 total += distance
                 count += 1
         if not count:
             return None
         median = sorted(self._last)[(len(self._last) - 1) // 2]
-        noise = TUNING.range_sigma_m + lever_arm
+        noise = TUNING.range_sigma_m + fresh.lever_arm
         # The median lags, so a shorter range counts at once, as far as the motion explains it.
         lowest = min(median, self._lowest - self._lag_m)
         newest = max(self._last[-1], lowest)

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from dgorl.drive_permit import HARMLESS_SPEED
+
 
 @dataclass(frozen=True)
 class GuardTuning:
@@ -11,8 +13,40 @@ class GuardTuning:
     """An older estimate stops the robot. Updates come twice as often by default."""
     oldest_own_odometry_s: float = 1.5
     """So does older odometry of the robot itself. The slowest that the estimator supports has 1 Hz."""
+    cycle_s: float = 0.1
+    """Data of this age is as new as a control cycle can have it."""
     reaction_s: float = 0.3
-    """The time from a measurement until the wheels respond, for an estimate without any age."""
+    """The least time from a measurement until the wheels respond, for an estimate without any age."""
+    harmless_speed: float = HARMLESS_SPEED
+    """The speed in m/s wherever something may be, although nothing is known to be there."""
+    first_ranges_s: float = 3.0
+    """The robot has that speed for this long after its start, unless it has ranges to all members by then."""
+
+    assumed_latency_s: float = 1.0
+    """A base follows its commands this late, until its odometry has shown otherwise."""
+    latency_tolerance: float = 1.3
+    latency_evidence: float = 0.002
+    """A delay fits if its squared error is at most this factor of the least one, plus this many m²/s."""
+    latency_memory_s: float = 10.0
+    """The errors fade within this much time of changing speed."""
+    ignored_s: float = 0.6
+    """The wheels ignore a command if they still stand this long after it should have taken effect."""
+    widest_dead_band: float = 0.25
+    """A base that ignores this speed in m/s does not drive in that direction at all."""
+    dead_band_growth: float = 1.3
+    short_move_m: float = 0.04
+    """A short move has this factor of the ignored speed, and about this length."""
+    dead_band_memory_s: float = 60.0
+    """After this time, slow commands are tried again, because the base may only have been blocked."""
+
+    scatter_ranges: int = 31
+    """The scatter of a tag's link is the median over this many ranges."""
+    largest_clear_scatter_m: float = 0.1
+    blocked_scatter_ratio: float = 1.7
+    """A link is blocked if it scatters this many times as much as when it was clear, which is at most the first."""
+    excess_per_scatter: float = 14.0
+    longest_blockage_m: float = 1.8
+    """Its ranges may then be too long by this factor of the added scatter, and at most by what a body adds."""
 
     oldest_peer_odometry_s: float = 0.9
     """A peer with older odometry may move in any way. Live agents send theirs every 0.5 s."""
@@ -30,6 +64,12 @@ class GuardTuning:
     """A faster command, in m/s, does not widen that reach."""
     forgotten_sigma_m: float = 1.5
     """The place of a silent peer is forgotten once it is this uncertain."""
+    tail_sigmas: float = 0.5
+    """Within this many σ of a sample of that place, the robot has the harmless speed."""
+    out_of_reach_m: float = 15.0
+    """A peer that has traveled this far without any range has left the reach of the radios."""
+    wall_gap_m: float = 0.05
+    """The gap to a mapped wall. It is small, so that a robot fits through doors."""
 
     unexplained_speed: float = 0.1
     """A distance may change this much faster than the odometry of both robots says, in m/s."""
@@ -100,59 +140,52 @@ class GuardTuning:
     passing_speed: float = 0.12
     passing_gain: float = 0.6
     """Beside a peer with ranges alone, the speed is at most this in m/s, plus this per meter beyond a gap."""
+    passing_gap_m: float = 0.2
+    """A path leaves this much more than the margin to such a peer, which gains more time than it costs."""
     least_gap_m: float = 0.25
     approach_m: float = 0.06
     """Within the least gap, a robot blames its own motion if the distance shrinks by this much."""
 
-    course_s: float = 0.4
-    """The wanted course is the heading that the wanted command reaches after this time."""
-    horizon_s: float = 3.0
-    """A detour begins if the wanted course meets an obstacle within this time."""
+    horizon_s: float = 4.0
+    """The planner looks this far ahead."""
+    foreseen_s: float = 1.5
+    """A peer keeps its velocity for about this long."""
     slowest_detour: float = 0.3
     """A slower robot looks as far ahead as one with this speed in m/s."""
-    threat_weight: float = 1.0
-    """The share of the speed that it costs to head straight for an obstacle."""
-    detour_gap_m: float = 0.12
-    """A detour leaves this much more than the margin, so that it needs no braking."""
-    detour_cost: float = 0.45
-    right_bonus: float = 0.05
-    side_bonus: float = 0.27
-    """The shares of the speed that a radian off the course costs, and that the right and the present side are worth."""
-    turn_gain: float = 3.0
+    detour_gap_m: float = 0.15
+    silent_gap_m: float = 0.4
+    """A path leaves at least this gap to each sample of a peer, and this one to that of a silent peer."""
+    forgiven_m: float = 0.1
+    """A path that intrudes this far is worth a quarter of a free one."""
+    free_enough: float = 0.9
+    """The direct path is taken if it is worth this much, and no direction allows more speed."""
+    time_cost: float = 0.5
+    slowness_weight: float = 0.3
+    """A path that loses the whole horizon is worth this much less. This share of a slow first leg counts as lost."""
+    openness_weight: float = 0.8
+    persistence: float = 0.3
+    right_bonus: float = 0.02
+    """The worth of the highest safe speed, of the last direction, and of the right, on which robots pass each other."""
+    turn_gain: float = 2.5
     turn_rate: float = 1.5
-    """A detour turns at this rate per radian of heading error, in 1/s, and at most at this rate in rad/s."""
-    spot_turn_s: float = 3.0
-    """A detour ends once the controller has wanted only to turn for this long."""
-    cruise_decay: float = 0.015
-    """The speed that was wanted before a detour is forgotten at this rate, in m/s²."""
-    course_share: float = 0.7
-    """The wanted speed is taken to fall with the cosine of the heading error. This share of that error counts."""
-    largest_heading_error: float = 1.3
-    """A detour turns no further than to this error in radians, which leaves a quarter of the speed."""
-    unreachable_rad: float = 0.25
-    """A robot at that limit has stalled if its detour needs this much more."""
-    turn_lag_s: float = 0.15
-    """A turn goes on for this long after its command has ended."""
+    """A robot turns at this rate per radian of heading error, in 1/s, and at most at this rate in rad/s."""
+    rolling_turn_rad: float = 0.5
+    """A smaller turn costs no time."""
     reversing_rad: float = 2.0
-    """A robot reverses if the open direction is farther from its heading."""
-    stalled_share: float = 0.25
-    stalled_s: float = 0.8
-    """A robot that is slower than this share of what it could be for this long on a detour backs away."""
-    attempts: int = 5
-    hopeless_rad: float = 1.0
-    """A stalled robot tries the other side after this many attempts, or if its course lies this far over there."""
-    facing_rad: float = 0.5
-    """The course is known well enough for that while it is this close to the heading."""
-    rounding_s: float = 10.0
-    wrong_side_rad: float = 2.0
-    """It keeps to its side for this long, by avoiding this sector on the other side of the obstacle."""
-    known_bearing: float = 0.7
-    """It gives that up if the mean of the obstacle's possible directions is shorter."""
     backing_speed: float = 0.4
-    backing_m: float = 0.5
-    backing_s: float = 3.5
-    backing_rad: float = 2.7
-    """It does so at up to this speed in m/s, by this distance or for this long, and at this angle to its course."""
+    """A robot reverses into a detour that is farther from its heading, at up to this speed in m/s."""
+    stalled_s: float = 0.5
+    backing_cost: float = 0.1
+    """It does so only after it has stalled for this long, and such a path is worth this much less."""
+    inferred_goal_m: float = 2.5
+    """The goal of a controller is taken to lie this far along its course."""
+    intent_memory_s: float = 6.0
+    new_goal_rad: float = 2.5
+    """Its speed and direction from before a detour fade with this time constant, unless it turns this far away."""
+    arrival_m: float = 0.1
+    """A robot stops within half of this from its goal, and sets off again beyond all of it and the goal's σ."""
+    known_bearing: float = 0.9
+    """An obstacle can occupy a goal if the mean of its possible directions is this long."""
 
 
 TUNING = GuardTuning()

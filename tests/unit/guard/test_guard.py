@@ -16,28 +16,17 @@ from dgorl import (
     FreshData,
     Guard,
     Localizer,
-    PeerEstimate,
     Permit,
     ReasonCode,
     Status,
     StopReason,
-    TeamPose,
 )
 from dgorl.estimate import NO_DATA_ESTIMATE
-from dgorl.guard import guard as guard_module
+from dgorl.guard import lookout
 from dgorl.guard.range_history import RangeHistory
+from tests.support.guard_estimates import STEP_S, Base, estimate_of, in_world, tracked
 
-STEP_S = 0.1
 SQUARE = [(0, 0), (6, 0), (6, 6), (0, 6)]
-
-
-def tracked(x: float, y: float, velocity: tuple[float, float, float] = (0.0, 0.0, 0.0)) -> PeerEstimate:
-    covariance = 0.05**2 * np.eye(3)
-    return PeerEstimate(np.array([x, y, 0.0]), covariance, Status.TRACKED, 1.0, 0.0, velocity=np.array(velocity))
-
-
-def estimate_of(stamp: float = 0.0, peers: dict | None = None, **fields: object) -> Estimate:
-    return Estimate("r1", stamp, peers or {}, {}, lambda: None, **fields)
 
 
 def permit_of(reason: StopReason, speed_limit: float | None = None, *, has_world_frame: bool = True) -> Permit:
@@ -78,7 +67,11 @@ def test_a_reversing_robot_minds_what_is_behind_it() -> None:
 
 def test_weak_brakes_an_old_estimate_and_an_oncoming_peer_each_lower_the_speed() -> None:
     def allowed(guard: Guard, velocity: float = 0.0, age: float = 0.0) -> float:
-        return guard.filter(estimate_of(peers={"r2": tracked(1.5, 0.0, (velocity, 0.0, 0.0))}, age=age), 3.0, 0.0)[0]
+        base = Base()
+        for k in range(40):  # A new guard assumes a slow base, for which the brakes matter less.
+            base.step(*guard.filter(base.estimate(), 0.5 * (k < 20), 0.0))
+        peers = {"r2": tracked(1.5, 0.0, (velocity, 0.0, 0.0))}
+        return guard.filter(estimate_of(base.now, peers, age=age), 3.0, 0.0)[0]
 
     usual = allowed(Guard())
     assert max(allowed(Guard(deceleration=0.3)), allowed(Guard(), age=0.8), allowed(Guard(), -0.8)) < 0.8 * usual
@@ -129,7 +122,7 @@ def test_a_missing_or_stale_estimate_gives_a_stop(estimate: Estimate | None) -> 
 def test_an_estimate_that_is_never_renewed_goes_stale(monkeypatch) -> None:
     guard = Guard()
     for now, stamp, expected in ((50.0, 0.0, 0.3), (50.9, 0.0, 0.3), (51.1, 0.0, 0.0), (60.0, 0.1, 0.3)):
-        monkeypatch.setattr(guard_module.time, "monotonic", lambda now=now: now)
+        monkeypatch.setattr(lookout.time, "monotonic", lambda now=now: now)
         assert guard.filter(estimate_of(stamp), 0.3, 0.0) == (expected, 0.0)
 
 
@@ -199,12 +192,6 @@ def test_a_robot_that_moves_sideways_slides_around_a_peer() -> None:
     assert abs(position - 4) < 0.1
 
 
-def in_world(now: float, position: complex, heading: float, twist: tuple) -> Estimate:
-    covariance = 0.02**2 * np.eye(3)
-    own = TeamPose(WORLD, np.array([position.real, position.imag, heading]), covariance, covariance, 0)
-    return estimate_of(now, twist=twist, team_pose=own)
-
-
 @pytest.mark.parametrize("corners", [SQUARE, SQUARE[::-1]])
 @pytest.mark.parametrize("goal", [9 + 3j, 9 + 9j, -4 + 2j])
 def test_a_robot_stays_inside_its_boundary(corners: list, goal: complex) -> None:
@@ -244,7 +231,7 @@ def test_a_range_that_grows_without_motion_is_believed_only_slowly() -> None:
     history, distances = RangeHistory(), []
     for k, value in enumerate([1.0] * 10 + [0.2] + [1.0] * 9 + [1.6] * 150):
         history.move(0.0, STEP_S)
-        history.take([(0.0, value)], k * STEP_S, 0.0)
+        history.take(FreshData(((0.0, value),)), k * STEP_S)
         distances.append(history.distance)
     assert distances[10] > 0.9  # a single outlier
     assert distances[23] < 1.2

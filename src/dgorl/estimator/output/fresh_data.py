@@ -1,7 +1,6 @@
 """The newest ranges and odometry of each robot, which need no pose and which a prediction renews between updates."""
 
 from collections.abc import Mapping, Sequence
-from itertools import pairwise
 from math import exp, hypot, isfinite
 from typing import NamedTuple
 
@@ -13,13 +12,15 @@ from dgorl.estimator.output.range_bounds import RangeRows, horizontal, link_offs
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.sensors.models import Calibration, Sensors
 from dgorl.estimator.sensors.range import RANGE_SCALE
-from dgorl.estimator.store.arrivals import RecentOdometry
+from dgorl.estimator.store.arrivals import RANGES_KEPT, RecentOdometry
 from dgorl.measurements import Movement, Odometry, Range
 from dgorl.sensing.kinds import KINDS
 from dgorl.sensing.radio import antennas_of
 
 _Known = tuple[Calibration, Sensors]
 """The calibration of the team, and the sensor models that hold outside its tracks."""
+_Row = tuple[float, float, int]
+"""A range as its age, its value and the number of its two antennas."""
 _NOTHING = FreshData()
 _calibrate = next(kind.calibrated for kind in KINDS if kind.measurement is Range)
 
@@ -32,8 +33,31 @@ class _Link(NamedTuple):
     rise: float
     lever_arm: float
 
-    def distance(self, value: float) -> float:
-        return horizontal(self.scale * (value - self.offset), self.rise)
+    def describe(self, directions: Sequence[Sequence[_Row]], kept: int, twist: Twist | None, age: float) -> FreshData:
+        """Return the fresh data of the last ranges in each direction, and of the peer's odometry with an ``age``."""
+        rows = [row for each in directions for row in _without_repeats(each, kept) if _is_recent(row)]
+        rows.sort(reverse=True)
+        ranges = tuple((age, horizontal(self.scale * (value - self.offset), self.rise)) for age, value, _ in rows)
+        antennas = tuple(number for _, _, number in rows)
+        repeats = not rows and any(each and _is_recent(each[-1]) for each in directions)
+        return FreshData(ranges, self.lever_arm, twist, age, antennas, repeats)
+
+
+def _is_recent(row: _Row) -> bool:
+    return 0.0 <= row[0] <= OUTPUT.late_range_s
+
+
+def _number(own_antenna: int, other_antenna: int) -> int:
+    return own_antenna << 8 | other_antenna
+
+
+def _without_repeats(rows: Sequence[_Row], kept: int) -> list[_Row]:
+    """Return the ranges, the oldest first, without those that repeat an earlier value, as a radio does that hangs.
+
+    Only the last ``kept`` ones are known. If there are that many, the first may be a repeat too.
+    """
+    values = [value for _, value, _ in rows]
+    return [row for k, row in enumerate(rows) if values.index(row[1]) == k >= (len(rows) >= kept)]
 
 
 def _find_link(configuration: Configuration, known: _Known, ego: str, name: str, peer: PeerEstimate) -> _Link:
@@ -64,10 +88,11 @@ def collect_fresh_data(
         if name not in configuration.beacons:
             peer = peers[name]
             link = _find_link(configuration, known, ego, name, peer)
-            ranges = tuple((now - stamp, link.distance(value)) for stamp, value, *_ in reversed(rows[name]))
+            newest = [(now - stamp, value, _number(near, far)) for stamp, value, _, near, far in reversed(rows[name])]
             # The velocity of a tag is in no frame of its own.
             has_odometry = twist is not None and peer.measurement_age is None and isfinite(peer.age)
-            found[name] = FreshData(ranges, link.lever_arm, *((twist, peer.age) if has_odometry else (None, 0.0)))
+            odometry = (twist, peer.age) if has_odometry else (None, 0.0)
+            found[name] = link.describe([newest], OUTPUT.bounding_ranges, *odometry)
     return found
 
 
@@ -90,6 +115,7 @@ class FreshDataReader:
         self._recent = recent
         self._offsets = offsets
         self._links: dict[str, _Link] = {}
+        self._antennas: dict[str, Mapping[str, int]] = {}
 
     def take(self, estimate: Estimate, now: float) -> dict[str, _Arrived]:
         """Return what has arrived by ``now`` seconds. Unlike :meth:`renew`, this cannot be deferred."""
@@ -118,28 +144,36 @@ class FreshDataReader:
                 known = self._sensors.calibration, self._sensors
                 link = _find_link(self._configuration, known, estimate.robot, name, estimate.peers[name])
                 self._links[name] = link
-            ranges = self._convert(each.own, link, now) + self._convert(each.other, link, now)
-            ranges.sort(reverse=True)
-            if ranges and each.odometry is not None:
+            rows = self._read(each.own, estimate.robot, now), self._read(each.other, estimate.robot, now)
+            if each.odometry is not None:
                 age = now - self._offsets.get(name, 0.0) - each.odometry.end
                 twist = _twist_of(each.odometry)
                 if estimate.peers[name].stalled:
                     twist = 0.0, 0.0, twist[2]
-                found[name] = FreshData(tuple(ranges), link.lever_arm, twist, age)
-            elif (old := estimate.fresh.get(name, _NOTHING).aged(elapsed)).ranges or ranges:
-                found[name] = old._replace(ranges=tuple(ranges) or old.ranges, lever_arm=link.lever_arm)
+                found[name] = link.describe(rows, RANGES_KEPT, twist, age)
+            else:
+                old = estimate.fresh.get(name, _NOTHING)
+                found[name] = link.describe(rows, RANGES_KEPT, old.twist, old.twist_age + elapsed)
         return found
 
-    def _convert(self, ranges: Sequence[Range], link: _Link, now: float) -> list[tuple[float, float]]:
-        """Return the ages and distances of all ranges but the oldest. A repeated value may come from a stuck radio."""
+    def _read(self, ranges: Sequence[Range], ego: str, now: float) -> list[_Row]:
+        """Return the ranges of one direction, with their ages at ``now`` seconds."""
         if not ranges:
             return []
-        now -= self._offsets.get(ranges[0].robot, 0.0)
-        return [
-            (now - m.stamp, link.distance(_calibrate(m, self._configuration)[0]))
-            for before, m in pairwise(ranges)
-            if m.range != before.range and 0.0 <= now - m.stamp <= OUTPUT.fresh_range_s
-        ]
+        robot, peer = ranges[0].robot, ranges[0].peer
+        now -= self._offsets.get(robot, 0.0)
+        near, far = self._number_antennas(robot), self._number_antennas(peer)
+        rows = []
+        for m in ranges:
+            ends = near.get(m.from_antenna or "", 0), far.get(m.to_antenna or "", 0)
+            number = _number(*ends) if robot == ego else _number(*ends[::-1])
+            rows.append((now - m.stamp, _calibrate(m, self._configuration)[0], number))
+        return rows
+
+    def _number_antennas(self, robot: str) -> Mapping[str, int]:
+        if robot not in self._antennas:
+            self._antennas[robot] = {name: k for k, name in enumerate(antennas_of(self._configuration, robot))}
+        return self._antennas[robot]
 
 
 def _twist_of(odometry: Movement) -> Twist:

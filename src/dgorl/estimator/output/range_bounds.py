@@ -22,9 +22,16 @@ class RecentRanges:
         self._calibration = calibration
         self._ego = ego
         self._now = now
-        self.rows: RangeRows = view.tables["range"].core.newest(
-            ego, now - OUTPUT.fresh_range_s, now, OUTPUT.bounding_ranges
+        self.late_rows: RangeRows = view.tables["range"].core.newest(
+            ego, now - OUTPUT.late_range_s, now, OUTPUT.bounding_ranges
         )
+        """The newest ranges, even if they are too old for bounds."""
+        oldest = now - OUTPUT.fresh_range_s
+        self.rows: RangeRows = {
+            name: rows if rows[-1][0] >= oldest else [row for row in rows if row[0] >= oldest]
+            for name, rows in self.late_rows.items()
+            if rows[0][0] >= oldest
+        }
 
     def __contains__(self, peer: str) -> bool:
         return peer in self.rows

@@ -37,6 +37,8 @@ class OutputTuning:
     """Another position fits the ranges too if its χ² exceeds that of the best by less than this."""
     fresh_range_s: float = 2.0
     """An older range does not bound the distance. Robots at walking speed have then moved by meters."""
+    late_range_s: float = 10.0
+    """The guard gets ranges up to this age, because it allows for the motion since."""
     bounding_ranges: int = 4
     bounding_span_s: float = 0.6
     """The bounds use this many ranges within this time. They outvote an outlier, and cover both directions."""

@@ -114,7 +114,7 @@ class RobotView:
         twists: dict[str, Twist | None] = {}
         if view.tables["range"].newest > -inf:
             ranges = RecentRanges(view, team.parameters, self._robot, self._now)
-            rows = ranges.rows
+            rows = ranges.late_rows
             twists = {name: self._peer_twist(name, peer) for name, peer in peers.items() if name in rows}
             peers |= self._with_range_bounds(peers, ranges, twists)
         own = None if self._own is None else (self._twist, self._own.end - view.configuration.motion.lag)
@@ -218,10 +218,12 @@ class RobotView:
     def _with_range_bounds(
         self, peers: Mapping[str, PeerEstimate], ranges: RecentRanges, twists: Mapping[str, Twist | None]
     ) -> dict[str, PeerEstimate]:
-        """Return the peers that have fresh ranges and thus ``twists``, with the bounds on their distance."""
+        """Return the peers that have fresh ranges, with the bounds on their distance."""
         own_speed = self._speed_of(self._robot, self._reported_twist(self._robot))
         found = {}
         for name, twist in twists.items():
+            if name not in ranges:
+                continue
             peer = peers[name]
             # The pose may be wrong, so only the speeds count, and not their directions.
             speed = own_speed + self._speed_of(name, twist)

@@ -7,7 +7,7 @@ from math import floor, inf
 
 from dgorl.measurements import Measurement, Movement, Range, YawRate, known_at
 
-_RANGES_KEPT = 4
+RANGES_KEPT = 4
 _LINKS_KEPT = 10_000
 """Tags come and go, so the ranges of more links than these are forgotten."""
 
@@ -58,7 +58,7 @@ class RecentOdometry:
         self._robots: defaultdict[str, defaultdict[int, list[Movement | YawRate]]]
         self._robots = defaultdict(partial(defaultdict, list))
         """The measurements of each robot, by the whole second in which they are complete."""
-        self._ranges: defaultdict[tuple[str, str], deque[Range]] = defaultdict(partial(deque, maxlen=_RANGES_KEPT))
+        self._ranges: defaultdict[tuple[str, str], deque[Range]] = defaultdict(partial(deque, maxlen=RANGES_KEPT))
 
     def add(self, measurement: Measurement) -> None:
         """Keep a measurement if it is odometry, a gyro sample or a range."""

@@ -112,9 +112,13 @@ class CommandGuard:
             return _STOP
         if self._moves_sideways or wanted.vy:
             vx, vy = self._guard.filter_velocity(estimate, wanted.vx, wanted.vy)
-            return _STOP if self._guard.must_stop else Velocity(vx, vy, wanted.vz, wanted.omega)
-        v, omega = self._guard.filter(estimate, wanted.vx, wanted.omega)
-        return _STOP if self._guard.must_stop else Velocity(v, 0.0, wanted.vz, omega)
+            omega = wanted.omega
+        else:
+            vx, omega = self._guard.filter(estimate, wanted.vx, wanted.omega)
+            vy = 0.0
+        if self._guard.must_stop:
+            return _STOP
+        return Velocity(vx, vy, wanted.vz and self._guard.filter_climb(estimate, wanted.vz), omega)
 
     def _publish(self, velocity: Velocity, why: Intervention | None) -> None:
         """Publish a motion with the timestamp of its command, or a stop with the present one."""

@@ -142,7 +142,8 @@ def _abridge(report: Report) -> Report:
     verdict = report.world_verdict
     verdict = verdict and replace(verdict, candidates=verdict.candidates[:MOST_HYPOTHESES])
     present = report.present[:NAMES]
-    return changed(report, peers=peers, world_verdict=verdict, present=present, data="", calibration=None, fresh={})
+    for_the_robot = {"data": "", "calibration": None, "fresh": {}, "bodies": {}, "walls": ()}
+    return changed(report, peers=peers, world_verdict=verdict, present=present, **for_the_robot)
 
 
 def _abridge_peer(peer: PeerEstimate) -> PeerEstimate:

@@ -1,0 +1,136 @@
+"""Finds a goal in the robot's own frame, and decides how to approach it."""
+
+from cmath import rect
+from enum import StrEnum
+from math import sqrt
+from typing import NamedTuple
+
+from dgorl.estimate import Estimate, Status
+from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.lookout import Scene
+from dgorl.guard.obstacles import Obstacle
+from dgorl.guard.surroundings import find_ground_velocity
+from dgorl.guard.tuning import TUNING
+from dgorl.measurements import WORLD
+from dgorl.se2 import Array
+
+TEAM = "team"
+
+
+class Progress(StrEnum):
+    """How a robot fares on the way to its goal."""
+
+    DRIVING = "driving"
+    ARRIVED = "arrived"
+    BLOCKED = "blocked"
+    NO_POSE = "no_pose"
+
+
+class Goal(NamedTuple):
+    """A point in the robot's frame, with its σ in meters and its velocity over the ground."""
+
+    position: complex
+    sigma: float = 0.0
+    velocity: complex = 0j
+
+
+class Approach(NamedTuple):
+    """The point to head for, at a speed in m/s. An ``occupant`` keeps the robot from its goal."""
+
+    aim: complex
+    speed: float
+    has_arrived: bool = False
+    occupant: Intervention | None = None
+
+
+def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal | Intervention:
+    """Return a point of a ``frame`` as the robot's goal, or else which pose is missing."""
+    if frame is None or frame == estimate.robot:
+        return Goal(point)
+    if frame == WORLD or (frame == TEAM and frame not in estimate.peers):
+        own = estimate.team_pose
+        if own is None or (frame == WORLD and own.frame != WORLD):
+            return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a pose in the {frame} frame")
+        x, y, heading = own.pose.tolist()
+        return Goal((point - complex(x, y)) * rect(1.0, -heading), _find_sigma(own.covariance))
+    peer = estimate.peers.get(frame)
+    if peer is None:
+        reason = f"the goal is in the frame of {frame}, which has sent no data; check that name"
+        return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
+    is_usable = peer.status is Status.TRACKED or (peer.status is Status.POSITION and not point)
+    if not is_usable or peer.pose is None or peer.covariance is None:
+        reason = f"the goal needs the {'pose' if point else 'position'} of {frame}, whose status is {peer.status}"
+        return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
+    x, y, heading = peer.pose.tolist()
+    lever = point * rect(1.0, heading) if point else 0j
+    velocity = 0j
+    if peer.velocity is not None and point:
+        turn_rate = float(peer.velocity[2]) + estimate.twist[2]
+        velocity = find_ground_velocity(peer.velocity, complex(x, y), estimate) + 1j * turn_rate * lever
+    return Goal(complex(x, y) + lever, _find_sigma(peer.covariance), velocity)
+
+
+class Arrival:
+    """Stops a robot at its goal or before what occupies it. It stays there while the goal only wavers."""
+
+    def __init__(self) -> None:
+        self._stands = False
+        self._waited_s = 0.0
+        self._place = 0j
+        self._rested_s = 0.0
+        """For how long the goal has stayed near that place, which is along the axes of the odometry."""
+
+    def approach(self, goal: Goal, scene: Scene, speed: float, frame: str | None) -> Approach:
+        """Return how a robot with this top speed in m/s goes on."""
+        distance = abs(goal.position)
+        tolerance = TUNING.arrival_m + min(goal.sigma, TUNING.arrival_m) if self._stands else TUNING.arrival_m / 2
+        if abs(goal.velocity) > TUNING.creep_speed:
+            self._stands = False
+            aim = goal.position + goal.velocity * TUNING.foreseen_s
+            has_arrived = distance < 2 * (TUNING.arrival_m + goal.sigma)
+            is_ahead = (aim / goal.velocity).real < 0 and distance < 2 * abs(goal.velocity) * TUNING.foreseen_s
+            return Approach(aim, 0.0 if is_ahead else min(speed, abs(aim) / TUNING.foreseen_s), has_arrived)
+        room, occupant = _find_occupant(goal.position, scene)
+        if not self._rests(goal.position, scene) and (occupant is None or frame is None or occupant.name != frame):
+            room, occupant = distance, None
+        self._waited_s = self._waited_s + scene.elapsed_s if occupant and (self._stands or self._waited_s) else 0.0
+        # Two robots may each stand on the other's goal, so one that has waited goes around its peer once.
+        may_wait_too = occupant is not None and occupant.name not in (None, frame)
+        if may_wait_too and TUNING.patience_s < self._waited_s < TUNING.patience_s + TUNING.horizon_s:
+            return Approach(goal.position, min(speed, TUNING.slowest_detour))
+        self._stands = room < tolerance
+        if not self._stands:
+            return Approach(goal.position * room / distance, min(speed, scene.brakes.speed(room)))
+        if occupant is None or distance < tolerance or (frame is not None and occupant.name == frame):
+            return Approach(0j, 0.0, has_arrived=True)
+        return Approach(0j, 0.0, occupant=occupant.explain())
+
+    def _rests(self, goal: complex, scene: Scene) -> bool:
+        """Return whether a goal is a place to stay at. One that runs ahead of the robot will pass over its occupant."""
+        place = scene.position + goal * scene.heading
+        self._rested_s += scene.elapsed_s
+        if abs(place - self._place) > 3 * TUNING.arrival_m:
+            self._place = place
+            self._rested_s = 0.0
+        return self._rested_s > TUNING.patience_s
+
+
+def _find_occupant(goal: complex, scene: Scene) -> tuple[float, Obstacle | None]:
+    """Return how many meters of the straight way to a goal lie before what occupies it, and that obstacle."""
+    known = [each for each in scene.obstacles if abs(each.direction) > TUNING.known_bearing and each.distance > 0]
+    known += [each.find_nearest(goal) for each in scene.points]
+    room = abs(goal)
+    occupant = None
+    for each in known:
+        center = each.distance * each.direction / abs(each.direction)
+        if goal and abs(goal - center) < each.radius:
+            seen = center * abs(goal) / goal
+            entry = seen.real - sqrt(max((each.radius + TUNING.arrival_m) ** 2 - seen.imag**2, 0.0))
+            if entry < room:
+                room = entry
+                occupant = each
+    return room, occupant
+
+
+def _find_sigma(covariance: Array) -> float:
+    return sqrt(abs(float(covariance[0, 0] + covariance[1, 1])))

@@ -1,0 +1,34 @@
+"""Infers the goal of a controller from the commands that it wants."""
+
+from cmath import phase, rect
+from math import acos, copysign, exp
+
+from dgorl.guard.planner import Route
+from dgorl.guard.tuning import TUNING
+
+
+class Intent:
+    """Most controllers turn toward their goal, and slow down with the cosine of their heading error.
+
+    One that follows a line steers back to it during a detour, so the direction from before that detour fades slowly.
+    """
+
+    def __init__(self) -> None:
+        self._cruise = 0.0
+        """The speed in m/s that the controller has lately wanted without such an error."""
+        self._direction = 1 + 0j
+        """That of its goal, along the axes of the odometry."""
+
+    def infer(self, speed: float, omega: float, heading: complex, elapsed_s: float, *, is_diverted: bool) -> Route:
+        """Return the route of a controller that wants a speed along the unit vector ``heading``, and a turn rate."""
+        kept = exp(-elapsed_s / TUNING.intent_memory_s)
+        course = min(max(omega / TUNING.turn_gain, -1.0), 1.0)
+        is_turning = abs(course) > TUNING.rolling_turn_rad / 2
+        self._cruise = max(speed, self._cruise * kept) if is_turning else speed
+        if speed < self._cruise:
+            course = copysign(max(abs(course), acos(speed / self._cruise)), omega)
+        wanted = rect(1.0, course) * heading
+        lag = phase(self._direction / wanted)
+        self._direction = wanted * rect(1.0, kept * lag) if is_diverted and abs(lag) < TUNING.new_goal_rad else wanted
+        goal = TUNING.inferred_goal_m * self._direction / heading
+        return Route(goal, course, max(self._cruise, TUNING.slowest_detour))

@@ -1,0 +1,172 @@
+"""Turns each estimate into what it allows: a stop, or the things around the robot and the speeds among them."""
+
+import time
+from math import inf, isfinite
+from typing import NamedTuple
+
+import numpy as np
+
+from dgorl.drive_permit import Permit, StopReason
+from dgorl.errors import expect
+from dgorl.estimate import Estimate
+from dgorl.guard.boundary import Boundary
+from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.obstacles import Brakes, Obstacle, find_speed_limits
+from dgorl.guard.points import Points, find_walls
+from dgorl.guard.response import Response
+from dgorl.guard.surroundings import Caution, Surroundings, body_of
+from dgorl.guard.tuning import TUNING
+from dgorl.measurements import WORLD
+from dgorl.se2 import Array
+
+_NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
+_NO_WORLD_POSE = Intervention(InterventionCause.NO_WORLD_POSE, "a boundary needs a world pose; set the robot's pose")
+_LOST_AMONG_WALLS = Intervention(InterventionCause.NO_WORLD_POSE, "the walls need a world pose; set the robot's pose")
+_WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
+"""The stops of the permit that also apply in a team without a world frame."""
+
+
+class Scene(NamedTuple):
+    """What one estimate allows."""
+
+    obstacles: list[Obstacle]
+    points: list[Points]
+    brakes: Brakes
+    peer_delay_s: float
+    """A peer with the same base may have been told to come closer, which shows only after this long."""
+    permitted_speed: float
+    """The wanted speed, or else that of the permit."""
+    top_speed: float
+    """That speed, or less among peers that may be anywhere."""
+    why_slow: Intervention | None
+    turn_rate: float
+    """The highest one of a detour, in rad/s."""
+    position: complex
+    heading: complex
+    """The robot's, along the axes of its odometry. The heading is a unit vector."""
+    elapsed_s: float
+    """The time since the last scene."""
+
+    def find_limits(self, axis: complex, blocked_s: float) -> Array:
+        """Return the speeds (K, D) that the obstacles and then the points allow along ``ANGLES`` from an ``axis``."""
+        brakes = Brakes(self.brakes.deceleration, self.brakes.reaction_s + self.peer_delay_s)
+        rows = [each.find_limits(self.brakes, axis) for each in self.points]
+        if not self.obstacles:
+            return np.array(rows)
+        peers = find_speed_limits(self.obstacles, brakes, axis, blocked_s)
+        return np.vstack([peers, *rows]) if rows else peers
+
+    def explain(self, row: int) -> Intervention:
+        """Return the intervention that belongs to a row of those limits."""
+        count = len(self.obstacles)
+        return (self.obstacles[row] if row < count else self.points[row - count].find_nearest()).explain()
+
+
+class Lookout:
+    """Follows the estimates of one robot, whose center is ``contact`` meters from that of a peer that it touches."""
+
+    def __init__(self, radius: float, contact: float, deceleration: float, boundary: Boundary | None) -> None:
+        self.surroundings = Surroundings(contact)
+        self.response = Response(deceleration)
+        self._radius = radius
+        self._contact = contact
+        self._deceleration = deceleration
+        self._boundary = boundary
+        self._had_walls = False
+        self._robot: str | None = None
+        self._stamp = -inf
+        self._first_seen_at = 0.0
+
+    def assess(self, estimate: Estimate, speed: float, given: Points | None) -> Scene | Intervention:
+        """Take the next estimate. Return what it allows a robot that wants a speed in m/s, or why that must stop."""
+        self._check(estimate)
+        elapsed_s, age = self._advance(estimate)
+        if not isfinite(estimate.stamp + sum(estimate.twist)):
+            return _explain_age(inf)
+        self.response.take(estimate, elapsed_s)
+        brakes = self.find_brakes(estimate)
+        obstacles = self.surroundings.observe(estimate, brakes.distance(min(speed, TUNING.fastest_speed)))
+        permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
+        if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
+            self.surroundings = Surroundings(self._contact)
+        if (stop := self._find_stop(estimate, age, permit)) is not None:
+            return stop
+        points, cautions = self._find_walls(estimate)
+        points += self.surroundings.regions
+        if given is not None:
+            points.append(given)
+        if self._boundary is not None and estimate.team_pose is not None:
+            obstacles += self._boundary.find_obstacles(estimate.team_pose, self._radius)
+        why_slow = None
+        if permit is not None and permit.speed_limit is not None and permit.speed_limit < speed:
+            speed = permit.speed_limit
+            why_slow = Intervention(InterventionCause.PERMIT, f"the permit limits the speed to {speed:g} m/s")
+        top_speed = speed
+        for room, why in (*self.surroundings.cautions, *cautions):
+            if (limit := max(brakes.speed(room), TUNING.harmless_speed)) < top_speed:
+                top_speed = limit
+                why_slow = why
+        turn_rate = min(TUNING.turn_rate, body_of(estimate, estimate.robot).turn_rate)
+        delay_s = self.response.latency.excess_s
+        pose = self.surroundings.trail.position, self.surroundings.trail.heading
+        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, turn_rate, *pose, elapsed_s)
+
+    def find_brakes(self, estimate: Estimate) -> Brakes:
+        """Return how the robot stops. Its reaction includes the age of what it knows about its own motion."""
+        own = estimate.fresh.get(estimate.robot)
+        odometry_age = 0.0 if own is None else max(own.twist_age - TUNING.cycle_s, 0.0)
+        reaction_s = TUNING.reaction_s + self.response.latency.excess_s + estimate.age + odometry_age
+        return Brakes(self._deceleration, reaction_s)
+
+    def _check(self, estimate: Estimate) -> None:
+        check_estimate(estimate)
+        if self._robot not in (None, estimate.robot):
+            raise ValueError(f"this guard follows {self._robot}, not {estimate.robot}; give each robot its own Guard")
+        self._robot = estimate.robot
+
+    def _advance(self, estimate: Estimate) -> tuple[float, float]:
+        """Return the seconds since the last estimate, and this one's age. A repeated one ages in real time."""
+        step_s = estimate.stamp - self._stamp
+        if step_s == 0:
+            return 0.0, max(estimate.age, time.monotonic() - self._first_seen_at)
+        if step_s < -TUNING.oldest_estimate_s:  # The clock was set back, or a simulation restarted.
+            self.surroundings = Surroundings(self._contact)
+            self.response = Response(self._deceleration)
+        self._stamp = estimate.stamp
+        self._first_seen_at = time.monotonic()
+        return min(step_s, TUNING.oldest_estimate_s) if step_s > 0 else 0.0, estimate.age
+
+    def _find_stop(self, estimate: Estimate, age: float, permit: Permit | None) -> Intervention | None:
+        if not age <= TUNING.oldest_estimate_s:
+            return _explain_age(age)
+        own = estimate.fresh.get(estimate.robot)
+        if own is not None and (own.twist is None or own.twist_age > TUNING.oldest_own_odometry_s):
+            return _NO_ODOMETRY
+        if permit is not None and _demands_stop(permit):
+            return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
+        if self._boundary is not None and (estimate.team_pose is None or estimate.team_pose.frame != WORLD):
+            return _NO_WORLD_POSE
+        return None
+
+    def _find_walls(self, estimate: Estimate) -> tuple[list[Points], list[Caution]]:
+        """Return the mapped walls nearby. A robot that has lost its world pose among them may be near one."""
+        own = estimate.team_pose
+        if own is None or own.frame != WORLD:
+            return [], [Caution(0.0, _LOST_AMONG_WALLS)] if self._had_walls else []
+        self._had_walls |= bool(estimate.walls)
+        return [find_walls(estimate, own, self._radius)] if estimate.walls else [], []
+
+
+def check_estimate(estimate: Estimate) -> None:
+    """Raise TypeError for anything but an estimate."""
+    if type(estimate) is not Estimate:
+        expect(estimate, Estimate, "the guard takes an Estimate, as guard.filter(localizer.predict(now), v, omega)")
+
+
+def _explain_age(age: float) -> Intervention:
+    reason = f"the estimate is {age:.1f} s old; check that the estimator runs and keeps up"
+    return Intervention(InterventionCause.STALE_ESTIMATE, reason)
+
+
+def _demands_stop(permit: Permit) -> bool:
+    return not permit.may_drive and (permit.has_world_frame or permit.stop_reason in _WITHOUT_WORLD_POSE)
