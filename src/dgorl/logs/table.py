@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
-from itertools import accumulate, chain, count, islice, product
+from itertools import accumulate, chain, count, islice, pairwise, product
 from math import nan
 from pathlib import Path
 from typing import Any
@@ -577,7 +577,8 @@ class _Reader:
             return fields[: self._width]
         header, trailing = self._header, self._header.layout.trailing
         may_grow = ",".join(header.names) == header.layout.short_header
-        if may_grow and len(fields) == self._width + len(trailing):
+        has_decimal_comma = len(trailing) == 1 and any(a.isdigit() and b.isdigit() for a, b in pairwise(fields[-3:]))
+        if may_grow and not has_decimal_comma and len(fields) == self._width + len(trailing):
             added = {column: Match(self._width + k, "") for k, column in enumerate(trailing)}
             names = [*header.names, *(column.name for column in trailing)]
             self._use(replace(header, names=names, matches=header.matches | added))

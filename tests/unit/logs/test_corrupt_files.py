@@ -82,6 +82,8 @@ def test_the_unmodified_fixtures_are_valid(tmp_path: Path) -> None:
         ("rssi.csv", 3, "1.0,r2,r1,loud", "`rssi` value `loud` is not"),
         ("rssi.csv", 3, "1.0,r2,world,-60", "unknown robot `world`"),
         ("ranges.csv", 3, "1.0,r2,r1,3.0", "expected 5 fields"),
+        ("ranges.csv", 3, "1.0,r2,r1,3.0,0,1", "decimal commas"),
+        ("ranges.csv", 3, "1.0,r2,r1,3,25,0.1", "decimal commas"),
         ("ranges.csv", 3, "1.0,r2,r1,3.0,0.1,first", "`exchange` must be a whole number or empty, got `first`"),
         ("ranges.csv", 3, "1.0,r2,r9,3.0,0.1", "unknown robot `r9`"),
         ("bearings.csv", 3, "1.0,r2,r1", "expected 5 fields"),
