@@ -87,13 +87,17 @@ class World:
             "radius must be positive": 0 < self.radius < inf,
             "wheels must be a Wheels, as Wheels(acceleration=1.0)": isinstance(self.wheels, Wheels | None),
             "walls must be light or heavy": self.walls in get_args(WallKind),
-            "troubles must be a list of troubles, such as PowerLoss, of the robots in starts": (
-                isinstance(self.troubles, Sequence) and all(map(self._can_befall, self.troubles))
-            ),
+            "ideal_radios must be True or False": isinstance(self.ideal_radios, bool | np.bool_),
+            "troubles must be a list of troubles, such as PowerLoss": isinstance(self.troubles, Sequence)
+            and all(isinstance(each, Trouble) for each in self.troubles),
         }
         for what, holds in checks.items():
             if not holds:
                 raise ConfigurationError(what)
+        for each in self.troubles:
+            if not isinstance(each, Outage) and each.robot not in list(self.starts):
+                names = ", ".join(self.starts)
+                raise ConfigurationError(f"troubles: {type(each).__name__} names {each.robot!r}; name one of {names}")
         expect_members(roles_of(self.configuration), self.starts)
 
     def declare_people(self) -> Configuration:
@@ -112,9 +116,6 @@ class World:
     def find_alive(self, now: float) -> list[str]:
         """Return the sorted names of the robots that have power at ``now`` seconds."""
         return sorted(self.starts.keys() - {each.robot for each in self.find_begun(PowerLoss, now)})
-
-    def _can_befall(self, trouble: object) -> bool:
-        return isinstance(trouble, Trouble) and (isinstance(trouble, Outage) or trouble.robot in self.starts)
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,8 @@ _ROUNDING_S = 1e-9
 def _expect_time(owner: object, **values: float) -> None:
     for name, value in values.items():
         if not isinstance(value, Real) or not 0 <= float(value) < inf:
-            raise ConfigurationError(f"{type(owner).__name__}: {name} must be at least 0 seconds, got {value!r}")
+            wanted = "a finite number of at least 0 seconds"
+            raise ConfigurationError(f"{type(owner).__name__}: {name} must be {wanted}, got {value!r}")
 
 
 @dataclass(frozen=True)
@@ -102,7 +103,7 @@ class LateData(Latency):
     They reach every estimator after the ``delay``, with their true timestamps.
     """
 
-    only_ranges: bool = False
+    only_ranges: bool = field(default=False, kw_only=True)
     """Whether its odometry and its gyro stay on time."""
 
 

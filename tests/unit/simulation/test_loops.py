@@ -140,12 +140,12 @@ def test_a_wheel_stands_within_its_dead_band(command, executed):
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: LateData("r1", 1.0, -0.1), "LateData: delay must be at least 0 seconds"),
+        (lambda: LateData("r1", 1.0, -0.1), "LateData: delay must be a finite number of at least 0 seconds"),
         (lambda: LateCommands("r1", 1.0, nan), "LateCommands: delay must be"),
         (lambda: StuckRadio("r1", "soon"), "StuckRadio: at must be"),
         (lambda: StuckRadio("r1", 1.0, duration=-1.0), "StuckRadio: duration must be"),
         (lambda: DeadBand("r1", 1.0, -0.1), "DeadBand: speed must be at least 0 m/s"),
-        (lambda: ClosedLoop(THREE, troubles=[DeadBand("r7", 1.0, 0.1)]), "of the robots in starts"),
+        (lambda: ClosedLoop(THREE, troubles=[DeadBand("r7", 1.0, 0.1)]), "DeadBand names 'r7'; name one of r1, r2, r3"),
     ],
 )
 def test_invalid_troubles_are_refused(make, message):

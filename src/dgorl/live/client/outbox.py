@@ -98,7 +98,7 @@ class Outbox:
         self._store()
         if self._notices:
             log.warning(
-                "no agent has heard of the robot's move by hand; the next client or node of this robot will report it"
+                "no agent has received `carried` or `moved` yet; the next client or node of this robot will send it"
             )
 
     def _forget_sent_notices(self) -> None:

@@ -116,8 +116,9 @@ class ZenohTransport:
         self._settings = zenoh_settings(network, robot, folder, watching=watching)
         if network.tls is not None and network.multicast and not can_distrust_public_authorities():
             raise ConfigurationError(
-                "`transport.tls` with multicast discovery would let anybody with a certificate of the web join; "
-                "list the robots under `transport.addresses`, and leave out `multicast`"
+                "the team file has `transport.tls` with multicast discovery, so anybody with a certificate from a "
+                "public authority could join; list `tls/HOST:PORT` endpoints under `transport.addresses` or "
+                "`transport.connect`, and do not set `multicast: true`"
             )
         self._needs_router_with_keys = network.needs_keys and network.mode == "client"
         self._team, self._own = team, f"dgorl/{team}/{robot}"
