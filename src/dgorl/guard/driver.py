@@ -117,6 +117,7 @@ class Driver:
         limits = each_limit.min(axis=0)
         is_blocked = np.count_nonzero(limits > TUNING.creep_speed / 2) < len(limits) // 6
         self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=bool(is_blocked))
+        route = route._replace(speed=min(route.speed, TUNING.fastest_speed))
         detour = self._planner.choose(route, gait, scene.obstacles, scene.points, limits, axis, scene.heading)
         return _Choice(detour, limits, int(each_limit[:, round(route.course / ANGLES[1])].argmin()))
 

@@ -2,7 +2,7 @@
 
 from cmath import rect
 from enum import StrEnum
-from math import sqrt
+from math import inf, sqrt
 from typing import NamedTuple
 
 from dgorl.estimate import Estimate, Status
@@ -55,7 +55,7 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
         return Goal((point - complex(x, y)) * rect(1.0, -heading), _find_sigma(own.covariance))
     peer = estimate.peers.get(frame)
     if peer is None:
-        reason = f"the goal is in the frame of {frame}, which has sent no data; check that name"
+        reason = f"the frame {frame!r} is unknown; name `team`, `world` or a peer that has sent data"
         return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
     is_usable = peer.status is Status.TRACKED or (peer.status is Status.POSITION and not point)
     if not is_usable or peer.pose is None or peer.covariance is None:
@@ -74,6 +74,9 @@ class Arrival:
     """Stops a robot at its goal or before what occupies it. It stays there while the goal only wavers."""
 
     def __init__(self) -> None:
+        self.futile_s = 0.0
+        """For how long the robot has come no closer to the same goal."""
+        self._closest_m = inf
         self._stands = False
         self._waited_s = 0.0
         self._place = 0j
@@ -83,15 +86,17 @@ class Arrival:
     def approach(self, goal: Goal, scene: Scene, speed: float, frame: str | None) -> Approach:
         """Return how a robot with this top speed in m/s goes on."""
         distance = abs(goal.position)
+        self._follow(goal.position, scene)
         tolerance = TUNING.arrival_m + min(goal.sigma, TUNING.arrival_m) if self._stands else TUNING.arrival_m / 2
         if abs(goal.velocity) > TUNING.creep_speed:
             self._stands = False
-            aim = goal.position + goal.velocity * TUNING.foreseen_s
-            has_arrived = distance < 2 * (TUNING.arrival_m + goal.sigma)
-            is_ahead = (aim / goal.velocity).real < 0 and distance < 2 * abs(goal.velocity) * TUNING.foreseen_s
-            return Approach(aim, 0.0 if is_ahead else min(speed, abs(aim) / TUNING.foreseen_s), has_arrived)
+            aim = goal.position + goal.velocity * TUNING.predicted_s
+            has_arrived = distance < 2 * (TUNING.arrival_m + min(goal.sigma, TUNING.arrival_m))
+            is_ahead = (aim / goal.velocity).real < 0 and distance < 2 * abs(goal.velocity) * TUNING.predicted_s
+            return Approach(aim, 0.0 if is_ahead else min(speed, abs(aim) / TUNING.predicted_s), has_arrived)
         room, occupant = _find_occupant(goal.position, scene)
-        if not self._rests(goal.position, scene) and (occupant is None or frame is None or occupant.name != frame):
+        is_target = occupant is not None and frame is not None and occupant.name == frame
+        if self._rested_s <= TUNING.patience_s and not is_target:  # A goal that runs ahead will pass its occupant.
             room, occupant = distance, None
         self._waited_s = self._waited_s + scene.elapsed_s if occupant and (self._stands or self._waited_s) else 0.0
         # Two robots may each stand on the other's goal, so one that has waited goes around its peer once.
@@ -101,18 +106,22 @@ class Arrival:
         self._stands = room < tolerance
         if not self._stands:
             return Approach(goal.position * room / distance, min(speed, scene.brakes.speed(room)))
-        if occupant is None or distance < tolerance or (frame is not None and occupant.name == frame):
+        if occupant is None or distance < tolerance or is_target:
             return Approach(0j, 0.0, has_arrived=True)
         return Approach(0j, 0.0, occupant=occupant.explain())
 
-    def _rests(self, goal: complex, scene: Scene) -> bool:
-        """Return whether a goal is a place to stay at. One that runs ahead of the robot will pass over its occupant."""
+    def _follow(self, goal: complex, scene: Scene) -> None:
+        """Note whether the goal has moved, and whether the robot has come closer."""
         place = scene.position + goal * scene.heading
         self._rested_s += scene.elapsed_s
+        self.futile_s += scene.elapsed_s
         if abs(place - self._place) > 3 * TUNING.arrival_m:
             self._place = place
             self._rested_s = 0.0
-        return self._rested_s > TUNING.patience_s
+            self._closest_m = inf
+        if self._stands or abs(goal) < self._closest_m - TUNING.arrival_m:
+            self._closest_m = abs(goal)
+            self.futile_s = 0.0
 
 
 def _find_occupant(goal: complex, scene: Scene) -> tuple[float, Obstacle | None]:

@@ -7,11 +7,11 @@ from numbers import Real
 
 from numpy.typing import ArrayLike
 
-from dgorl.errors import ConfigurationError
+from dgorl.errors import ConfigurationError, expect
 from dgorl.estimate import Estimate, Maneuver
 from dgorl.guard.boundary import Boundary
 from dgorl.guard.driver import Driver
-from dgorl.guard.goals import Approach, Arrival, Goal, Progress, locate_goal
+from dgorl.guard.goals import TEAM, Approach, Arrival, Goal, Progress, locate_goal
 from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Lookout, Scene, check_estimate
@@ -24,6 +24,7 @@ _INVALID_GOAL = Intervention(
     InterventionCause.INVALID_COMMAND, "the goal must be finite, and its speed at least 0; check the controller"
 )
 _NO_ESTIMATE = Intervention(InterventionCause.STALE_ESTIMATE, "there is no estimate yet; check that the agent runs")
+_FARTHEST_M = 1e9
 _STANDING = Maneuver(0.0, 0.0, 0.0)
 
 
@@ -78,7 +79,7 @@ class Guard:
         The point is in the robot's own frame, or in the ``frame`` "team", "world" or that of a peer with this name.
         Without the pose that this needs, the robot drives its maneuver. ``progress`` says how it fares.
         """
-        scene, wish = self._pursue(estimate, complex(x, y), speed, frame, points)
+        scene, wish = self._pursue(estimate, x, y, speed, frame, points)
         if scene is None:
             return 0.0, 0.0
         if isinstance(wish, Approach):
@@ -102,7 +103,7 @@ class Guard:
 
         The robot turns only in a maneuver.
         """
-        scene, wish = self._pursue(estimate, complex(x, y), speed, frame, points)
+        scene, wish = self._pursue(estimate, x, y, speed, frame, points)
         if scene is None:
             return 0.0, 0.0, 0.0
         if isinstance(wish, Approach):
@@ -125,6 +126,7 @@ class Guard:
         back away. ``points`` has what a sonar or a lidar sees now, as rows (x, y) in the robot's frame.
         Raises ValueError for the estimate of another robot.
         """
+        _expect_numbers(v=v, omega=omega)
         scene = self._assess(estimate, abs(v), points, None if isfinite(v) and isfinite(omega) else _INVALID)
         if scene is None:
             return 0.0, 0.0
@@ -139,6 +141,7 @@ class Guard:
 
         Both are in the robot's own frame, in m/s. A drone does not fly over a peer. It calls ``filter_climb`` next.
         """
+        _expect_numbers(vx=vx, vy=vy)
         wanted = complex(vx, vy)
         scene = self._assess(estimate, abs(wanted), points, None if isfinite(wanted) else _INVALID)
         if scene is None:
@@ -179,10 +182,13 @@ class Guard:
         return None
 
     def _pursue(
-        self, estimate: Estimate | None, point: complex, speed: float, frame: str | None, points: ArrayLike
+        self, estimate: Estimate | None, x: float, y: float, speed: float, frame: str | None, points: ArrayLike
     ) -> tuple[Scene | None, Approach | Maneuver]:
         """Return the scene, and what the robot should do in it to reach a point."""
-        fault = None if isfinite(point) and 0 <= speed < inf else _INVALID_GOAL
+        _expect_numbers(x=x, y=y, speed=speed)
+        expect(frame, str | None, 'frame must be "team", "world", the name of a peer or None')
+        point = complex(x, y)
+        fault = None if abs(x) + abs(y) < _FARTHEST_M and 0 <= speed < inf else _INVALID_GOAL
         goal: Goal | Intervention = _NO_ESTIMATE
         maneuver = None
         if estimate is not None and fault is None:
@@ -204,19 +210,27 @@ class Guard:
         self.intervention = self.intervention or self._driver.intervention
         if not isinstance(wish, Approach):
             return
+        is_stuck = self._driver.stalled_s >= TUNING.patience_s or self._arrival.futile_s > TUNING.futile_s
         if wish.has_arrived:
             self.progress = Progress.ARRIVED
-        elif wish.occupant is not None or self._driver.stalled_s >= TUNING.patience_s:
+        elif wish.occupant is not None or (is_stuck and self.intervention is not None):
             self.progress = Progress.BLOCKED
             self.intervention = wish.occupant or self.intervention
+
+
+def _expect_numbers(**values: object) -> None:
+    for name, value in values.items():
+        if not hasattr(value, "__float__"):
+            raise TypeError(f"the guard's {name} must be a number, not {type(value).__name__}")
 
 
 def _find_maneuver(estimate: Estimate, goal: Goal | Intervention, frame: str | None, speed: float) -> Maneuver | None:
     """Return the maneuver that gains the pose which a goal needs, or that keeps the pose of its peer."""
     maneuver = estimate.maneuvers.get(estimate.robot)
-    if isinstance(goal, Goal) and (maneuver is None or frame == WORLD or frame not in estimate.peers):
+    is_slot = frame != WORLD and frame in estimate.peers
+    if isinstance(goal, Goal) and (maneuver is None or not is_slot):
         return None
-    if maneuver is None or not speed:
+    if maneuver is None or not speed or not (is_slot or frame in (TEAM, WORLD)):
         return _STANDING
     share = speed / max(abs(maneuver.v), speed)
     return Maneuver(share * maneuver.v, share * maneuver.omega, maneuver.duration)

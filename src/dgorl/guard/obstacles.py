@@ -31,7 +31,7 @@ _SUBJECTS = {
     InterventionCause.WALL: "a wall of the site map is",
     InterventionCause.POINT: "one of the given points is",
     InterventionCause.PEER: "{} is",
-    InterventionCause.UNLOCATED_PEER: "{} is not located, and by its ranges",
+    InterventionCause.UNLOCATED_PEER: "by the distance and the age of its ranges, {} may be",
     InterventionCause.SILENT_PEER: "{} has fallen silent, and was left",
 }
 

@@ -25,7 +25,7 @@ _TIMES = np.linspace(0.1, 1.0, 10) * TUNING.horizon_s
 _WEIGHTS = np.exp(-_TIMES / (1.5 * TUNING.horizon_s))
 _WEIGHTS /= _WEIGHTS.sum()
 _GOES_ON = np.resize([1.0, 1.0, 0.0, 1.0], SAMPLES)
-_FORESEEN_S = (TUNING.foreseen_s * np.tanh(_TIMES / TUNING.foreseen_s)[:, None, None] * _GOES_ON).astype(np.float32)
+_PREDICTED_S = (TUNING.predicted_s * np.tanh(_TIMES / TUNING.predicted_s)[:, None, None] * _GOES_ON).astype(np.float32)
 """For how long each sample of a peer has kept its velocity by each of these times. A quarter of them stop at once."""
 _EQUALLY = np.full(SAMPLES, 1.0 / SAMPLES, np.float32)
 _TINY = 1e-9
@@ -93,7 +93,7 @@ class Planner:
         allowed = np.minimum(limits[np.round(directions / tau * len(limits)).astype(int) % len(limits)], route.speed)
         allowed *= gait.shares > 0
         waits = np.maximum(np.abs(gait.turns) - TUNING.rolling_turn_rad, 0.0) / gait.turn_rate
-        peers = self._foresee(obstacles, route.speed * TUNING.horizon_s)
+        peers = self._predict(obstacles, route.speed * TUNING.horizon_s)
         is_fastest = allowed[0] >= allowed.max()
         if is_fastest and _rate(_draw_direct_path(route, waits[0]) * axis, peers, points) > TUNING.free_enough:
             self.reset()
@@ -112,15 +112,15 @@ class Planner:
         self._last = rect(1.0, directions[best]) * heading
         return best
 
-    def _foresee(self, obstacles: Sequence[Obstacle], reach_m: float) -> _Peers | None:
+    def _predict(self, obstacles: Sequence[Obstacle], reach_m: float) -> _Peers | None:
         """Return where the obstacles may be that a path of this length can meet, or None if there is none."""
-        near = [o for o in obstacles if 0 < o.distance < reach_m + o.radius + abs(o.velocity) * TUNING.foreseen_s]
+        near = [o for o in obstacles if 0 < o.distance < reach_m + o.radius + abs(o.velocity) * TUNING.predicted_s]
         if not near:
             return None
         positions, velocities = np.array([each.sample() for each in near], np.complex64).transpose(1, 0, 2)
         radii = [[max(each.clearance or each.radius, self._contact + TUNING.detour_gap_m)] for each in near]
         rooms = np.minimum(np.abs(positions), np.array(radii, np.float32))
-        return _Peers(positions + velocities * _FORESEEN_S, rooms)
+        return _Peers(positions + velocities * _PREDICTED_S, rooms)
 
 
 def find_gait(course: float, turn_rate: float, *, may_reverse: bool) -> Gait:

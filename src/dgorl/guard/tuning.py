@@ -148,7 +148,7 @@ class GuardTuning:
 
     horizon_s: float = 4.0
     """The planner looks this far ahead."""
-    foreseen_s: float = 1.5
+    predicted_s: float = 1.5
     """A peer keeps its velocity for about this long."""
     slowest_detour: float = 0.3
     """A slower robot looks as far ahead as one with this speed in m/s."""
@@ -184,6 +184,8 @@ class GuardTuning:
     """Its speed and direction from before a detour fade with this time constant, unless it turns this far away."""
     arrival_m: float = 0.1
     """A robot stops within half of this from its goal, and sets off again beyond all of it and the goal's σ."""
+    futile_s: float = 5.0
+    """A hindered robot is blocked if it has come no closer to its goal for this long."""
     known_bearing: float = 0.9
     """An obstacle can occupy a goal if the mean of its possible directions is this long."""
 

@@ -94,7 +94,7 @@ def test_a_peer_as_the_goal_needs_only_its_position():
     assert guard.progress == "arrived"
 
 
-@pytest.mark.parametrize("frame", ["team", "world", "r2", "r3", "typo"])
+@pytest.mark.parametrize("frame", ["team", "world", "r2", "r3"])
 def test_a_robot_without_the_pose_that_it_needs_drives_its_maneuver_or_stands(frame):
     peers = {"r2": NO_DATA_ESTIMATE, "r3": replace(tracked(9.0, 9.0), status=Status.POSITION)}
     guard = Guard()
@@ -106,7 +106,9 @@ def test_a_robot_without_the_pose_that_it_needs_drives_its_maneuver_or_stands(fr
     assert frame in guard.intervention.reason
 
 
-@pytest.mark.parametrize("goal", [(nan, 0.0, 0.5), (1.0, inf, 0.5), (1.0, 0.0, -0.5), (1.0, 0.0, nan)])
+@pytest.mark.parametrize(
+    "goal", [(nan, 0.0, 0.5), (1.0, inf, 0.5), (1.0, 0.0, -0.5), (1.0, 0.0, nan), (1e300, 0.0, 0.5)]
+)
 def test_an_invalid_goal_gives_a_stop(goal):
     guard = Guard()
     assert guard.go_to(estimate_of(), *goal) == (0.0, 0.0)
@@ -127,3 +129,15 @@ def test_a_robot_goes_around_given_points_and_is_blocked_inside_a_ring_of_them()
     assert drive([2 + 0.1j * k for k in range(-4, 5)]).progress == "arrived"
     enclosed = drive([rect(0.9, 0.1 * k) for k in range(63)])
     assert (enclosed.progress, enclosed.intervention.cause) == ("blocked", "point")
+
+
+def test_a_robot_does_not_drive_for_an_unknown_frame():
+    guard = Guard()
+    assert guard.go_to(estimate_of(maneuvers={"r1": Maneuver(0.4, 1.0, 2.0)}), 1, 0, 0.2, frame="wrold") == (0.0, 0.0)
+    assert "'wrold' is unknown" in guard.intervention.reason
+
+
+@pytest.mark.parametrize(("name", "value"), [("x", "1"), ("y", (1, 0)), ("speed", None), ("frame", tracked(1, 0))])
+def test_an_argument_of_the_wrong_type_is_named(name, value):
+    with pytest.raises(TypeError, match=f"{name} must be"):
+        Guard().go_to(estimate_of(), **{"x": 1.0, "y": 0.0, "speed": 0.5, name: value})
