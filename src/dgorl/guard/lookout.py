@@ -150,10 +150,12 @@ class Lookout:
 
     def _find_walls(self, estimate: Estimate) -> tuple[list[Points], list[Caution]]:
         """Return the mapped walls nearby. A robot that has lost its world pose among them may be near one."""
+        self._had_walls |= bool(estimate.walls)
+        if not self._had_walls:
+            return [], []
         own = estimate.team_pose
         if own is None or own.frame != WORLD:
-            return [], [Caution(0.0, _LOST_AMONG_WALLS)] if self._had_walls else []
-        self._had_walls |= bool(estimate.walls)
+            return [], [Caution(0.0, _LOST_AMONG_WALLS)]
         return [find_walls(estimate, own, self._radius)] if estimate.walls else [], []
 
 

@@ -47,10 +47,14 @@ class Latency:
 
     def find_pending_turn(self, now: float) -> float:
         """Return the angle by which a slow base will still turn before a command at ``now`` seconds takes effect."""
-        if not self.excess_s:
-            return 0.0
-        durations = np.diff(np.clip([*self._stamps, now], now - self.excess_s, now))
-        return float(durations @ self._turn_rates)
+        since = now - self.excess_s
+        turn = 0.0
+        for stamp, turn_rate in zip(reversed(self._stamps), reversed(self._turn_rates), strict=True):
+            turn += turn_rate * max(now - max(stamp, since), 0.0)
+            now = min(now, stamp)
+            if now <= since:
+                break
+        return turn
 
     def command_at(self, stamp: float) -> complex:
         """Return the command that was valid at a time of the last few seconds."""
