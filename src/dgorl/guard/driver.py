@@ -36,6 +36,7 @@ class Driver:
         """For how long its surroundings have kept the robot from advancing, less the time since."""
         self._planner = Planner(contact)
         self._intent = Intent()
+        self._backed_m = 0.0
         self._blocked_s = 0.0
         """For how long hardly any direction has been open, less the time since."""
 
@@ -54,13 +55,14 @@ class Driver:
         if not scene.obstacles or not speed:
             return copysign(speed, v), float(omega)
         reversing = response.backward if sign > 0 else response.forward
-        may_reverse = reversing.allows(route.speed) and self.stalled_s > TUNING.stalled_s
+        may_reverse = reversing.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
         gait = find_steered_gait(route.course, scene.turn_rate, may_reverse=may_reverse)
         choice = self._plan(scene, route, gait, axis)
         forward = min(speed, float(choice.limits[AHEAD]))
         if choice.detour:
             forward, omega = _enter(gait, choice, speed)
         self._note(scene, choice, forward, is_slowed=forward < speed)
+        self._limit_backing(forward * scene.elapsed_s)
         return sign * forward, float(omega)
 
     def drive_to(self, scene: Scene, response: Response, goal: complex, speed: float) -> tuple[float, float]:
@@ -71,11 +73,12 @@ class Driver:
             return 0.0, 0.0
         axis = rect(1.0, response.find_pending_turn())
         route = Route(goal / axis, phase(goal / axis), max(speed, TUNING.slowest_detour))
-        may_reverse = response.backward.allows(route.speed) and self.stalled_s > TUNING.stalled_s
+        may_reverse = response.backward.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
         gait = find_gait(route.course, scene.turn_rate, may_reverse=may_reverse)
         choice = self._plan(scene, route, gait, axis)
         forward, omega = _enter(gait, choice, speed)
         self._note(scene, choice, forward, is_slowed=choice.limits[AHEAD] < speed * cos(route.course))
+        self._limit_backing(forward * scene.elapsed_s)
         return forward, omega
 
     def slide(self, scene: Scene, wanted: complex, distance: float | None = None) -> complex:
@@ -120,6 +123,13 @@ class Driver:
         route = route._replace(speed=min(route.speed, TUNING.fastest_speed))
         detour = self._planner.choose(route, gait, scene.obstacles, scene.points, limits, axis, scene.heading)
         return _Choice(detour, limits, int(each_limit[:, round(route.course / ANGLES[1])].argmin()))
+
+    def _limit_backing(self, advance_m: float) -> None:
+        """End a stall after a short way back, because the robot does not see what is behind it."""
+        self._backed_m = max(self._backed_m - advance_m, 0.0)
+        if self._backed_m > TUNING.backing_m:
+            self._backed_m = 0.0
+            self.stalled_s = 0.0
 
     def _note(self, scene: Scene, choice: _Choice, advance: float, *, is_slowed: bool) -> None:
         """Note why the robot does not follow its wish, and whether it still advances, by a speed in m/s."""

@@ -174,9 +174,11 @@ class GuardTuning:
     reversing_rad: float = 2.0
     backing_speed: float = 0.4
     """A robot reverses into a detour that is farther from its heading, at up to this speed in m/s."""
+    backing_m: float = 0.6
+    """It tries to advance again after this distance."""
     stalled_s: float = 0.5
     backing_cost: float = 0.1
-    """It does so only after it has stalled for this long, and such a path is worth this much less."""
+    """It reverses only after it has stalled for this long, and such a path is worth this much less."""
     inferred_goal_m: float = 2.5
     """The goal of a controller is taken to lie this far along its course."""
     intent_memory_s: float = 6.0

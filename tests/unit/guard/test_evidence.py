@@ -128,3 +128,12 @@ def test_a_team_with_random_troubles_touches_nothing_hard_and_keeps_moving(seed)
     outcome = run_troubled_team(seed)
     assert (outcome.impact or 0.0) <= HARMLESS, outcome
     assert outcome.least_travel_m > STUCK_M, outcome
+
+
+def test_a_robot_does_not_back_far_from_a_peer_that_it_wants_to_reach():
+    guard, base, backed = Guard(radius=1.2), Base(), 0.0
+    for _ in range(300):
+        steer(guard, base, base.estimate({"r2": base.track(2.7 + 0j)}), 2.7 + 0j)
+        backed = backed - STEP_S * base.velocity.real if base.velocity.real < 0 else 0.0
+        assert backed < 0.8
+    assert 2.4 < abs(base.position - 2.7) < 4.0
