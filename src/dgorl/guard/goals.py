@@ -61,6 +61,8 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
     if not is_usable or peer.pose is None or peer.covariance is None:
         reason = f"the goal needs the {'pose' if point else 'position'} of {frame}, whose status is {peer.status}"
         return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
+    if peer.age > TUNING.oldest_own_odometry_s:  # Its predicted pose would lead on although it may have stopped.
+        return Intervention(InterventionCause.NO_GOAL_POSE, f"the data of {frame} is {peer.age:.1f} s old", frame)
     x, y, heading = peer.pose.tolist()
     lever = point * rect(1.0, heading) if point else 0j
     velocity = 0j

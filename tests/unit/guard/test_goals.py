@@ -94,9 +94,10 @@ def test_a_peer_as_the_goal_needs_only_its_position():
     assert guard.progress == "arrived"
 
 
-@pytest.mark.parametrize("frame", ["team", "world", "r2", "r3"])
+@pytest.mark.parametrize("frame", ["team", "world", "r2", "r3", "r4"])
 def test_a_robot_without_the_pose_that_it_needs_drives_its_maneuver_or_stands(frame):
     peers = {"r2": NO_DATA_ESTIMATE, "r3": replace(tracked(9.0, 9.0), status=Status.POSITION)}
+    peers["r4"] = replace(tracked(-9.0, 9.0), age=2.0)
     guard = Guard()
     assert guard.go_to(estimate_of(0.0, peers), 1.0, 0.0, 0.2, frame=frame) == (0.0, 0.0)
     maneuvers = {"r1": Maneuver(0.4, 1.0, 2.0)}
