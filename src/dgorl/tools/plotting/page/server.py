@@ -18,7 +18,6 @@ from dgorl.tools.plotting.page.html import inline_assets
 from dgorl.tools.plotting.page.site_map import SiteMap
 
 if TYPE_CHECKING:
-    from bokeh.document import Document
     from bokeh.server.server import Server
 
 POLL_INTERVAL_MS = 350
@@ -77,7 +76,7 @@ class LivePage:
         await end.wait()
         server.stop()
 
-    def _open(self, document: Document) -> None:
+    def _open(self, document: Any) -> None:  # Bokeh evaluates this annotation, and is imported late.
         """Set up a new browser session, with a one-row data source that carries the latest snapshot."""
         from bokeh.models import ColumnDataSource
         from jinja2 import Environment
@@ -115,7 +114,16 @@ def served(host: str = LOOPBACK, port: int = 0, site_map: SiteMap | None = None)
     for name in ("bokeh", "tornado"):  # Keep request logs out of the terminal.
         logging.getLogger(name).setLevel(logging.CRITICAL)
     page, started = LivePage(site_map), Future[Callable[[], None]]()
-    thread = Thread(target=lambda: asyncio.run(page.serve(host, port, started)), daemon=True, name="live page")
+
+    def run() -> None:
+        try:
+            asyncio.run(page.serve(host, port, started))
+        except Exception as error:
+            if started.done():
+                raise
+            started.set_exception(error)
+
+    thread = Thread(target=run, daemon=True, name="live page")
     thread.start()
     end = started.result()
     try:
