@@ -58,3 +58,9 @@ class SimulatedAmcl:
         T_map_base = se2.compose(self._T_map_world, T_world_base) + self._error
         self.T_map_odom = se2.compose(T_map_base, se2.inverse(T_odom_base))
         return messages.stamped_pose(messages.header(now, MAP_FRAME), T_map_base, np.diag(self._sigmas**2))
+
+    def _restart(self, T_map_base: Array, T_world_base: Array) -> None:
+        error = se2.between(se2.compose(T_MAP_WORLD, T_world_base), T_map_base)
+        converges = (np.abs(error) < CONVERGES_WITHIN).all()
+        self._T_map_world = T_MAP_WORLD if converges else se2.compose(T_map_base, se2.inverse(T_world_base))
+        self._last = None  # AMCL publishes a pose with the next scan, even at rest.
