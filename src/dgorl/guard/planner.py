@@ -189,7 +189,7 @@ def _rate(paths: Vectors, peers: _Peers | None, points: Sequence[Points]) -> Arr
     return ratings
 
 
-def _forgive(depths: NDArray[np.float32]) -> NDArray[np.float32]:
+def _forgive(depths: NDArray[np.floating]) -> NDArray[np.floating]:
     """Return a weight from 0 to 1 for the deepest intrusion until each time. A slight one only needs some braking."""
     deepest = np.maximum(depths, 0.0)
     for before, after in pairwise(deepest):  # This is several times faster than ``accumulate``.

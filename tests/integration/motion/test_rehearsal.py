@@ -56,7 +56,7 @@ def test_a_dead_robot_stops_and_falls_silent() -> None:
     assert list(last.estimates) == list(last.commands) == ["r2"]
     assert last.truth["r1"][0] == pytest.approx(1.0, abs=0.25)
     assert last.estimates["r2"]["r1"].age == pytest.approx(4.0)
-    assert "r1" not in last.estimates["r2"].fresh
+    assert min(age for age, _ in last.estimates["r2"].fresh["r1"].ranges) >= 4.0  # Old ranges still bound its place.
 
 
 def test_in_an_outage_only_the_own_ranges_arrive_and_the_rest_follows() -> None:

@@ -136,7 +136,7 @@ def test_an_own_authority_never_meets_multicast_discovery_while_the_web_is_trust
         pytest.skip("this Zenoh trusts only the team's authority")
     (site.folder / "a.pem").touch()
     team = site.read(transport={"tls": dict.fromkeys(("authority", "certificate", "key"), "a.pem")})
-    with pytest.raises(ConfigurationError, match=r"list the robots under `transport\.addresses`"):
+    with pytest.raises(ConfigurationError, match=r"endpoints under `transport\.addresses`"):
         site.join("r1", team.transport)
 
 

@@ -142,7 +142,7 @@ def _abridge(report: Report) -> Report:
     verdict = report.world_verdict
     verdict = verdict and replace(verdict, candidates=verdict.candidates[:MOST_HYPOTHESES])
     present = report.present[:NAMES]
-    for_the_robot = {"data": "", "calibration": None, "fresh": {}, "bodies": {}, "walls": ()}
+    for_the_robot: dict[str, object] = {"data": "", "calibration": None, "fresh": {}, "bodies": {}, "walls": ()}
     return changed(report, peers=peers, world_verdict=verdict, present=present, **for_the_robot)
 
 

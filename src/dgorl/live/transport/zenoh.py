@@ -154,10 +154,12 @@ class ZenohTransport:
         }
 
     def send(self, channel: str, payload: bytes) -> None:
-        """Broadcast a message.
+        """Broadcast a message. Telemetry is skipped while no monitor is subscribed.
 
         Messages that cannot be handed to Zenoh are counted as dropped. Those that Zenoh drops under congestion are not.
         """
+        if channel == TELEMETRY and self._publishers and not self.is_watched():
+            return
         publisher = self._publishers.get(channel)
         try:
             if publisher is None:
