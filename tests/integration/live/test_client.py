@@ -114,7 +114,7 @@ def test_the_laptop_example_answers_each_robot(flags: list[str]) -> None:
             link.settimeout(30)
             link.send(b"r9\n{}")
             began, before, answers = time.monotonic(), 0.0, []
-            while before < 2.5:
+            while before < 4.5:  # The guard creeps for 3 s, because the third robot has no ranges.
                 now = time.monotonic() - began + 0.1
                 odometry = json.dumps({"type": "odometry", "start": before, "end": now, "v": 0, "omega": 0})
                 ranged = json.dumps({"type": "range", "stamp": now, "peer": "r2", "range": 3 + now / 100})
