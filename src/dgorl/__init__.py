@@ -1,5 +1,8 @@
 """DGORL: relative localization of robot teams by distributed graph optimization."""
 
+# Some annotations name what is imported late, and `inspect.signature` would evaluate them.
+from __future__ import annotations
+
 import sys
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
