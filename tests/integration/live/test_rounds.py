@@ -42,7 +42,7 @@ def off(lab: Lab, report: Report) -> float:
     alone = replace(lab, configuration=replace(lab.configuration, distribution="gossip"))
     central = centralized_estimates(alone, report.stamp)[report.robot]
     return max(
-        np.hypot(*np.subtract(peer.pose, central[name].pose)[:2]) / np.sqrt(peer.covariance[0] + peer.covariance[3])
+        np.hypot(*np.subtract(peer.pose, central[name].pose)[:2]) / np.sqrt(np.trace(peer.covariance[:2, :2]))
         for name, peer in report.peers.items()
     )
 

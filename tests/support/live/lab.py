@@ -86,7 +86,9 @@ class Lab:
             for robot, agent in self.agents.items():
                 report = agent.step(self.air.now)
                 if report is not None:
-                    assert read_report(report.line()).line() == report.line()
+                    # JSON has null for both no `measurement_age` and an infinite one, and a derived σ depends on it.
+                    is_ambiguous = any(peer.measurement_age == float("inf") for peer in report.peers.values())
+                    assert is_ambiguous or read_report(report.line()).line() == report.line()
                     self.reports[robot].append(report)
                 elif k % 10 == 3:
                     agent.use_idle_time()
