@@ -60,10 +60,10 @@ from dgorl.measurements import LARGEST, WORLD, ClockKey, ClockReading, Fix, Fram
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.runtime.deferred import changed, defer
 from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
+from dgorl.sensing.checks import LiveChecks
 from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.height_offsets import has_height_offsets
-from dgorl.sensing.nlos_flags import FlagCheck
 
 _POSES = (RelativePose, Fix)
 _MEASUREMENTS = get_args(Measurement)
@@ -104,8 +104,7 @@ class Team:
         self._recent: RecentOdometry = beside._recent if beside else RecentOdometry()
         self.frame: TeamFrame = beside.frame if beside else TeamFrame()
         self._corrector = Corrector(self.configuration)
-        self.flags: FlagCheck = beside.flags if beside else FlagCheck()
-        """The check for radios that report NLOS for every range."""
+        self.checks: LiveChecks = beside.checks if beside else LiveChecks(self.configuration, self.history.rejected)
         self.listeners: list[Callable[[Measurement], None]] = beside.listeners if beside else []
         """Functions that receive every added measurement before any correction, in the thread that adds it."""
         self.optimizes_updates: bool = beside.optimizes_updates if beside else self.configuration.optimizes_graph
@@ -130,18 +129,21 @@ class Team:
 
     __reduce__ = _refuse_copy
 
-    def add(self, measurement: Measurement, clock: ClockKey | None = None, *, check_flag: bool = False) -> None:
+    def add(self, measurement: Measurement, clock: ClockKey | None = None, *, is_raw: bool = False) -> None:
         """Add a measurement of any robot. The order does not matter, and duplicates are ignored.
 
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
-        ``check_flag`` drops the NLOS probability of a radio that has been stuck so far, which does depend on the order.
+        A measurement that ``is_raw`` passes the ``checks`` first. When they find a fault does depend on the order.
         """
         if self._outdated is not None and isinstance(measurement, Fix) and measurement in self._outdated:
             return
         if isinstance(measurement, _POSES) and self._is_in_world(measurement):
             self.frame.add_world_pose(measurement.stamp, is_fix=isinstance(measurement, Fix))
-        if (corrected := self._corrector.apply(measurement)) is not None:
-            self._arrivals.add(self.flags.apply(corrected) if check_flag else corrected)
+        corrected = self._corrector.apply(measurement)
+        if is_raw and corrected is not None:
+            corrected = self.checks.apply(corrected)
+        if corrected is not None:
+            self._arrivals.add(corrected)
             self._recent.add(corrected)
         for listener in self.listeners:
             listener(measurement)
@@ -507,7 +509,7 @@ class Localizer:
         If measurements keep arriving more than 10 s late, they take effect only every 5 s of ``now``.
         """
         expect(measurement, _MEASUREMENTS, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
-        self.team.add(measurement, check_flag=True)
+        self.team.add(measurement, is_raw=True)
 
     def prepare(self, now: float) -> bool:
         """Do one part of the work that ``update(now)`` needs after a pause, and return whether more parts remain."""
@@ -551,12 +553,12 @@ class Localizer:
         return self._predictor.predict(now)
 
     def sensor_faults(self) -> list[SensorFault]:
-        """Return the faults of gyros and NLOS flags that were found up to the latest update, and what was done.
+        """Return the faults that the sensor checks have found up to the latest update, and what was done.
 
-        Each fault has the texts ``what`` and ``advice``. ``Estimate.faults`` has those of radios and fixes.
+        Each fault has the texts ``what`` and ``advice``. ``Estimate.faults`` has those that the team finds.
         """
         with self.team.lock:
-            return [*self.team.history.sensor_faults(), *self.team.flags.faults()]
+            return [*self.team.history.sensor_faults(), *self.team.checks.faults()]
 
     def view(self, team: TeamNow, now: float) -> Estimate:
         """Convert an estimate of the whole team at ``now`` seconds to peer poses in this robot's frame."""

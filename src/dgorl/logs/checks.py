@@ -11,14 +11,13 @@ from math import inf
 from dgorl.configuration import Configuration
 from dgorl.estimator.sensors.gyro import GyroFusion, build_context, split_motion
 from dgorl.logs.log import Log, in_order
-from dgorl.measurements import Bearing, Fix, Measurement, Movement, Range, YawRate, known_at
+from dgorl.measurements import Bearing, Measurement, Movement, Range, YawRate, known_at
+from dgorl.sensing.checks import check_recording
 from dgorl.sensing.clock_skew import correct_clock, find_clock_skews, skewed_clock
 from dgorl.sensing.corrections import Corrector
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.fix_units import find_fixes_in_degrees
 from dgorl.sensing.kinds import base_class
-from dgorl.sensing.mirrored_bearings import mirrored_bearings
-from dgorl.sensing.nlos_flags import without_stuck_flags
+from dgorl.sensing.mirrored_bearings import find_mirrored_bearings
 from dgorl.sensing.witness import CollectedData
 
 
@@ -38,16 +37,10 @@ def with_checked_sensors(
     if YawRate in present:
         kept, constant_scales = _with_checked_gyros(kept, configuration, assumed_mountings, rejected, faults)
         skipped.update(f"sample of the faulty gyro of {m.robot}" for m in rejected)
-    if any(isinstance(m, Range) and m.nlos_probability for m in log.measurements):
-        kept, stuck_flags = without_stuck_flags(kept)
-        faults += stuck_flags
-    if Fix in present and (in_degrees := find_fixes_in_degrees(kept)):
-        count = len(kept)
-        kept = [m for m in kept if not (isinstance(m, Fix) and m.robot in in_degrees and not m.by_operator)]
-        skipped["fix in degrees instead of meters"] += count - len(kept)
-        faults += in_degrees.values()
-    settings, action = dict(log.configuration), "only the side, left or right, is used"
-    if Bearing in present and (mirrored := list(mirrored_bearings(kept, configuration.bearings, action))):
+    kept, found = check_recording(kept, configuration, skipped)
+    faults += found
+    settings = dict(log.configuration)
+    if Bearing in present and (mirrored := find_mirrored_bearings(kept, configuration.bearings)):
         declared = configuration.bearings.mirrored
         names = [*(declared if isinstance(declared, tuple) else ()), *(fault.robot for fault in mirrored)]
         settings["bearings"] = {**(settings.get("bearings") or {}), "mirrored": names}

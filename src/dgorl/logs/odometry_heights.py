@@ -18,16 +18,12 @@ from dgorl.logs.table import HeaderError, Table, read_table
 from dgorl.measurements import Height
 from dgorl.se2 import Array
 from dgorl.sensing.faults import SensorFault
+from dgorl.sensing.height_direction import ALOFT_M, CLIMB_M, POINTS_DOWN, TakeOff
 from dgorl.sensing.screening import PoseScreen, PoseVerdict
-
-CLIMB_M = 0.3
-"""A robot may fly if its odometry's z has varied by this much. That of wheels is constant."""
 
 _PERIOD_S = 0.1
 _AVERAGED = 10
 """The mean of this many samples shows a climb, so that noise does not."""
-_ALOFT_M = 1.0
-"""A z that begins farther from zero, and not constant, is that of a drone whose take-off was not recorded."""
 _DRIFT = 0.08
 """The z of a ground robot's visual odometry can drift by this share of its path."""
 _CONFIRMING_S = 5.0
@@ -35,14 +31,10 @@ _CONFIRMING_S = 5.0
 _JUMP_FACTOR = 5.0
 _LEAST_JUMP_M = 0.1
 """It also jumps. Such a change exceeds this many times the usual one, by this much."""
-_SUNK_M = 0.8
-_STEEPEST_RAMP = 0.3
-"""A robot that first sinks this far, and more steeply than on this slope, has taken off with a z that points down."""
 _RESTART_SHARE = 0.25
 """Odometry has restarted if it lands within this share of a jump from its origin."""
 _SPIKE_S = 1.0
 """A return to the origin within this time only ends a spike."""
-_POINTS_DOWN = "sinks below its start as soon as it moves, so its z probably points down, as in NED"
 _TURN_UP = (
     "name the columns of a table `north`, `east` and `down`, or set `axes: frd` in a topic map. "
     "If the z does point up, set `heights_from_odometry: true` for a drone, or `false` for a ground robot"
@@ -73,27 +65,16 @@ class Position(NamedTuple):
 
 
 class FlightWatch:
-    """Tells from one robot's valid positions whether it ``flies``, and whether their z ``points_down``."""
+    """Tells from one robot's valid positions whether it ``flies``."""
 
     def __init__(self) -> None:
         self.flies = False
         self.climbed_at = inf
         """The time in seconds of a climb that no jump has undone."""
-        self.sunk_at = inf
-        """The time in seconds at which it sank too steeply for a ramp, without having risen before."""
         self._recent: deque[Position] = deque(maxlen=_AVERAGED)
-        self._start = 0.0
         self._count = 0
-        self._left_at: Position | None = None
-        """The last position at the level of the start."""
-        self._has_risen = False
         self._climb = 0.0
         self._descent = 0.0
-
-    @property
-    def points_down(self) -> bool:
-        """Whether it has sunk like that, and has not risen above its start since."""
-        return self.sunk_at < inf and not self._has_risen
 
     def add(self, position: Position) -> None:
         """Take the next position."""
@@ -103,16 +84,9 @@ class FlightWatch:
         self._count += 1
         level = fmean(each.z for each in self._recent)
         if self._count <= _AVERAGED:
-            self._start = level
-            self.flies |= abs(level) > _ALOFT_M and position.z != self._recent[0].z
+            self.flies |= abs(level) > ALOFT_M and position.z != self._recent[0].z
         else:
             self._follow_climb(level - before, driven)
-        self._has_risen |= level > max(self._start, 0.0) + CLIMB_M or self._start > _ALOFT_M
-        if self._left_at is None or level > self._start - CLIMB_M / 2:
-            self._left_at = self._recent[len(self._recent) // 2]
-        away = dist(self._left_at.xyz[:2], self._recent[len(self._recent) // 2].xyz[:2])
-        if self._start - level > max(_SUNK_M, _STEEPEST_RAMP * away):
-            self.sunk_at = min(self.sunk_at, position.stamp)
 
     def _follow_climb(self, change: float, driven: float) -> None:
         """Add up the changes of the level beyond its drift, in a CUSUM test for each direction."""
@@ -127,7 +101,7 @@ class FlightWatch:
         now = self._recent[-1].stamp
         if max(self._climb, self._descent) > CLIMB_M:
             self.climbed_at = min(self.climbed_at, now)
-        self.flies |= max(self._climb, self._descent) > _ALOFT_M or now - self.climbed_at > _CONFIRMING_S
+        self.flies |= max(self._climb, self._descent) > ALOFT_M or now - self.climbed_at > _CONFIRMING_S
 
 
 class HeightSampler:
@@ -140,6 +114,7 @@ class HeightSampler:
         self.z: float | None = None
         """The newest valid z in meters."""
         self.watch = FlightWatch()
+        self._take_off = TakeOff()
         self._robot = robot
         self._is_used = is_used
         self._screen = PoseScreen()
@@ -150,10 +125,10 @@ class HeightSampler:
     @property
     def fault(self) -> SensorFault | None:
         """The fault of a z that points down, unless the user has stated its meaning. The poses are then mirrored."""
-        if self._is_used is not None or not self.watch.points_down:
+        if self._is_used is not None or not self._take_off.points_down:
             return None
-        since = self.watch.sunk_at
-        return SensorFault(self._robot, "odometry", since, _POINTS_DOWN, "it is not used", _TURN_UP, Code.ODOMETRY_FORM)
+        since = self._take_off.sunk_at
+        return SensorFault(self._robot, "odometry", since, POINTS_DOWN, "it is not used", _TURN_UP, Code.ODOMETRY_FORM)
 
     def sample(self, position: Position) -> list[Height]:
         """Return the height for the next position, unless that is invalid or follows the last too soon."""
@@ -171,6 +146,7 @@ class HeightSampler:
             return []
         self._slot = slot
         self.watch.add(position._replace(z=self.z))
+        self._take_off.add(position.stamp, (position.x, position.y), self.z)
         if not (self.watch.flies if self._is_used is None else self._is_used):
             return []
         try:
@@ -235,6 +211,6 @@ def _shows_flight(robot: str, positions: Sequence[Position], path: Path) -> bool
     for position in positions:
         sampler.sample(position)
     if sampler.fault is not None:
-        raise LogError(path, None, f"the odometry of {robot} {_POINTS_DOWN}; {_TURN_UP}")
+        raise LogError(path, None, f"the odometry of {robot} {POINTS_DOWN}; {_TURN_UP}")
     is_too_short_to_confirm = bool(positions) and positions[-1].stamp - positions[0].stamp < 2 * _CONFIRMING_S
     return sampler.watch.flies or (is_too_short_to_confirm and sampler.watch.climbed_at < inf)

@@ -61,10 +61,10 @@ def correct_clock(robot: str, skew: float) -> dict[str, Any]:
     return {"robot": robot, "sensors": list(get_args(SensorName)), "time_offset": -skew}
 
 
-def skewed_clock(robot: str, skew: float, since: float) -> SensorFault:
-    """Return the fault of a robot whose clock is ``skew`` seconds ahead."""
-    symptom = f"is {abs(skew):.2f} s {'ahead of' if skew > 0 else 'behind'} that of the others"
-    advice = "synchronize the clocks, as with chrony, or set `clock: estimated` for live robots"
+def skewed_clock(robot: str, skew: float, since: float, others: str = "the others") -> SensorFault:
+    """Return the fault of a robot whose clock is ``skew`` seconds ahead of that of ``others``."""
+    symptom = f"is {abs(skew):.2f} s {'ahead of' if skew > 0 else 'behind'} that of {others}"
+    advice = "synchronize the clocks, as with chrony"
     return SensorFault(robot, "clock", since, symptom, "its timestamps are corrected", advice, Code.CLOCK_SKEWED)
 
 

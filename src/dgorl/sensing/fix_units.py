@@ -1,11 +1,12 @@
 """Notices fixes that have degrees of latitude and longitude in place of meters."""
 
-from collections import defaultdict
-from collections.abc import Iterable
+from collections import deque
 from math import hypot, inf
 
+from dgorl.configuration import Configuration
 from dgorl.findings import Code
-from dgorl.measurements import Fix, Measurement, Movement
+from dgorl.measurements import Fix, Movement
+from dgorl.sensing.check import Check
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.rest import motion_of
 
@@ -15,57 +16,64 @@ MOST_DEGREES_PER_METER = 1e-4
 """A meter is about 1e-5 degrees. The margin allows for noise and for high latitudes."""
 LONGEST_PAUSE_S = 10.0
 """After a longer pause between fixes, the robot may have returned to the same position."""
+LEAD_S = 1.0
+"""Odometry that is further ahead of a fix counts only for a later one."""
 
 
-class DegreeCheck:
-    """Compares how far one robot's fixes move with its odometry. ``fault`` is set while they appear to be degrees."""
+class DegreeCheck(Check[Fix]):
+    """Compares how far a robot's fixes move with its odometry, and withholds them while they appear to be degrees."""
 
-    def __init__(self) -> None:
-        self.fault: SensorFault | None = None
-        self.votes = 0
+    subject = Fix
+    omission = "fix in degrees instead of meters"
+
+    def __init__(self, robot: str, configuration: Configuration, *, is_live: bool) -> None:
+        super().__init__(robot, configuration, is_live=is_live)
+        self._votes = 0
         """How many more of the verdicts were for degrees than for meters."""
+        self._first_fault: SensorFault | None = None
         self._first: Fix | None = None
         self._last_stamp = -inf
+        self._steps = deque[Movement]()
+        """The odometry that no fix has followed yet."""
         self._travel_m = 0.0
 
-    def add_odometry(self, row: Movement) -> None:
-        """Count the distance that the robot has driven."""
-        if self._first is not None:
-            self._travel_m += hypot(*motion_of(row)[:2])
+    def observe_odometry(self, step: Movement) -> None:
+        """Keep a step, unless the fixes have paused."""
+        if self._last_stamp < step.end <= self._last_stamp + LONGEST_PAUSE_S:
+            self._steps.append(step)
+        elif self._first is not None and self._first.stamp < step.end <= self._last_stamp:
+            self._travel_m += hypot(*motion_of(step)[:2])
 
-    def add_fix(self, fix: Fix) -> None:
+    def observe(self, m: Fix) -> None:
         """Judge the next fix. An operator's pose says nothing about the source of the others."""
-        if fix.by_operator:
+        if m.by_operator or m.stamp <= self._last_stamp:
             return
+        while self._steps and self._steps[0].end <= m.stamp + LEAD_S:
+            self._travel_m += hypot(*motion_of(self._steps.popleft())[:2])
         first = self._first
-        has_paused = fix.stamp - self._last_stamp > LONGEST_PAUSE_S
-        self._last_stamp = fix.stamp
+        has_paused = m.stamp - self._last_stamp > LONGEST_PAUSE_S
+        self._last_stamp = m.stamp
         if first is not None and not has_paused:
-            change = hypot(fix.x - first.x, fix.y - first.y)
+            change = hypot(m.x - first.x, m.y - first.y)
             if change > MOST_DEGREES_PER_METER * max(self._travel_m, LEAST_TRAVEL_M):
                 self.fault = None
-                self.votes -= 1
+                self._votes -= 1
             elif self._travel_m < LEAST_TRAVEL_M:
                 return
-            elif change > 0 and max(abs(fix.x), abs(fix.y)) <= 360:
+            elif change > 0 and max(abs(m.x), abs(m.y)) <= 360:
                 self.fault = self.fault or _fixes_in_degrees(first)
-                self.votes += 1
-        self._first = fix
+                self._first_fault = self._first_fault or self.fault
+                self._votes += 1
+        self._first = m
         self._travel_m = 0.0
 
+    def conclude(self) -> None:
+        """Let the majority of the verdicts decide."""
+        self.fault = self._first_fault if self._votes > 0 else None
 
-def find_fixes_in_degrees(measurements: Iterable[Measurement]) -> dict[str, SensorFault]:
-    """Return the fault of each robot most of whose fixes are in degrees. The measurements must be in time order."""
-    checks = defaultdict[str, DegreeCheck](DegreeCheck)
-    faults: dict[str, SensorFault] = {}
-    for m in measurements:
-        if isinstance(m, Movement):
-            checks[m.robot].add_odometry(m)
-        elif isinstance(m, Fix):
-            checks[m.robot].add_fix(m)
-            if fault := checks[m.robot].fault:
-                faults.setdefault(m.robot, fault)
-    return {robot: fault for robot, fault in faults.items() if checks[robot].votes > 0}
+    def correct(self, m: Fix) -> Fix | None:
+        """Withhold a fix, unless it is an operator's pose."""
+        return m if m.by_operator else None
 
 
 def _fixes_in_degrees(first: Fix) -> SensorFault:

@@ -177,13 +177,18 @@ def _range(m: Range, configuration: Configuration) -> tuple[float, float]:
     return value, sigma or DEFAULT_RANGE_SIGMA
 
 
+def reduce_to_side(bearing: float, sigma: float) -> tuple[float, float]:
+    """Return the direction to the left or the right, and a σ that covers a bearing and its mirror image, in radians."""
+    side = copysign(pi / 2, sin(bearing))
+    return side, MIRRORED_WIDENING * hypot(sigma, remainder(bearing - side, tau))
+
+
 def _bearing(m: Bearing, configuration: Configuration) -> tuple[float, float]:
     bearings = configuration.bearings
     value, sigma = m.bearing, (m.sigma if bearings.sigma is None else bearings.sigma) or DEFAULT_BEARING_SIGMA
     # A tag's filter branches on the two possible directions. For others, only the side between them is used.
     if bearings.is_mirrored(m.observer) and configuration.odometry.get(m.target) != "none":
-        side = copysign(pi / 2, sin(value))
-        value, sigma = side, MIRRORED_WIDENING * hypot(sigma, remainder(value - side, tau))
+        value, sigma = reduce_to_side(value, sigma)
     value += bearings.offset
     return value if -pi < value <= pi else float(se2.wrap(value)), sigma
 

@@ -1,13 +1,12 @@
 """Finds radios that report NLOS for every range, so that none of their ranges would be used."""
 
-from bisect import bisect_left
-from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from math import inf
 
+from dgorl.configuration import Configuration
 from dgorl.findings import Code
-from dgorl.measurements import Measurement, Range
+from dgorl.measurements import Range
+from dgorl.sensing.check import Check
 from dgorl.sensing.faults import SensorFault
 
 LEAST_RANGES = 100
@@ -18,71 +17,37 @@ STUCK_SHARE = 0.98
 """A radio's flag is stuck if it marks this share of its ranges."""
 
 
-def _is_stuck(flagged: int, total: int) -> bool:
-    return flagged >= max(STUCK_SHARE * total, LEAST_RANGES)
+class FlagCheck(Check[Range]):
+    """Drops the NLOS probability of a radio for as long as its ranges so far show that the flag is stuck."""
 
+    subject = Range
 
-def _is_flagged(m: Range) -> bool:
-    return (m.nlos_probability or 0) > 0.5
+    def __init__(self, robot: str, configuration: Configuration, *, is_live: bool) -> None:
+        super().__init__(robot, configuration, is_live=is_live)
+        self._first = inf
+        self._total = 0
+        self._flagged = 0
+        self._latest: dict[str, float] = {}
+        """The time of the newest range to each peer."""
+        self._stuck_at = -inf
 
+    def observe(self, m: Range) -> None:
+        """Count a range."""
+        if m.stamp <= self._latest.get(m.peer, -inf):
+            return
+        self._latest[m.peer] = m.stamp
+        self._first = min(self._first, m.stamp)
+        self._total += 1
+        self._flagged += (m.nlos_probability or 0) > 0.5
+        if self._flagged < max(STUCK_SHARE * self._total, LEAST_RANGES):
+            self.fault = None
+        elif self.fault is None and not (self.is_live and m.stamp - self._first < LEAST_LIVE_S):
+            self._stuck_at = m.stamp if self.is_live else -inf
+            symptom = "reports NLOS for nearly every range"
+            action = "its nlos_probability is ignored"
+            advice = "check that 1 means blocked and 0 means line of sight"
+            self.fault = SensorFault(self.robot, "radio", self._first, symptom, action, advice, Code.NLOS_FLAG_STUCK)
 
-def _fault(robot: str, since: float) -> SensorFault:
-    symptom = "reports NLOS for nearly every range"
-    action = "its nlos_probability is ignored"
-    advice = "check that 1 means blocked and 0 means line of sight"
-    return SensorFault(robot, "radio", since, symptom, action, advice, Code.NLOS_FLAG_STUCK)
-
-
-def without_stuck_flags(measurements: Sequence[Measurement]) -> tuple[list[Measurement], list[SensorFault]]:
-    """Return a recording without the NLOS probabilities of such radios, and a fault for each of them."""
-    ranges = [m for m in measurements if isinstance(m, Range)]
-    total, flagged = Counter(m.robot for m in ranges), Counter(m.robot for m in ranges if _is_flagged(m))
-    stuck = {robot for robot, count in flagged.items() if _is_stuck(count, total[robot])}
-    faults = [_fault(robot, min(m.stamp for m in ranges if m.robot == robot)) for robot in sorted(stuck)]
-    kept = [replace(m, nlos_probability=None) if isinstance(m, Range) and m.robot in stuck else m for m in measurements]
-    return kept, faults
-
-
-@dataclass
-class _Radio:
-    """The counts of one radio's ranges since ``first``. ``changes`` holds the times at which it stuck or recovered."""
-
-    first: float
-    total: int = 0
-    flagged: int = 0
-    latest: dict[str, float] = field(default_factory=dict)
-    changes: list[float] = field(default_factory=list)
-
-    def judge(self) -> None:
-        """Note the time if the flag has just stuck or recovered."""
-        newest = max(self.latest.values())
-        is_stuck = _is_stuck(self.flagged, self.total) and newest - self.first >= LEAST_LIVE_S
-        if is_stuck != len(self.changes) % 2:
-            self.changes.append(newest)
-
-
-class FlagCheck:
-    """Does the same for measurements as they arrive. A flag counts as stuck for as long as the ranges so far say so."""
-
-    def __init__(self) -> None:
-        self._radios: dict[str, _Radio] = {}
-
-    def apply(self, m: Measurement) -> Measurement:
-        """Return a measurement, without its NLOS probability if the flag of its radio was stuck at its time."""
-        if not isinstance(m, Range):
-            return m
-        radio = self._radios.get(m.robot) or self._radios.setdefault(m.robot, _Radio(m.stamp))
-        if m.stamp > radio.latest.get(m.peer, -inf):  # A duplicate must not count again.
-            radio.latest[m.peer] = m.stamp
-            radio.total += 1
-            if m.nlos_probability:
-                radio.flagged += _is_flagged(m)
-            if radio.flagged >= LEAST_RANGES:
-                radio.judge()
-        was_stuck = radio.changes and bisect_left(radio.changes, m.stamp) % 2
-        return replace(m, nlos_probability=None) if was_stuck else m
-
-    def faults(self) -> list[SensorFault]:
-        """Return a fault for each radio whose flag is stuck."""
-        radios = sorted(self._radios.copy().items())
-        return [_fault(robot, radio.first) for robot, radio in radios if len(radio.changes) % 2]
+    def correct(self, m: Range) -> Range:
+        """Return a range without its flag. An earlier one stays, so that it equals the copy that has been used."""
+        return replace(m, nlos_probability=None) if m.stamp > self._stuck_at else m

@@ -137,6 +137,7 @@ class StreamScreen:
         self.skipped: Counter[str] = Counter() if skipped is None else skipped
         self._runs: dict[_Link, tuple[Run, float]] = {}
         """The latest run of each link, and the distance that its robots had traveled when the run began."""
+        self._stale_since: dict[_Link, float] = {}
         self._variation: dict[str, Variation] = defaultdict(Variation)
         self._travel: dict[str, float] = {}
         self._positive_rssi_lead = 0
@@ -162,16 +163,28 @@ class StreamScreen:
     def _is_stale(self, link: _Link, stamp: float, value: float) -> bool:
         if link not in self._runs and len(self._runs) >= self.MOST_LINKS:
             self._runs.clear()
+            self._stale_since.clear()
         before, travel_at_start = self._runs.get(link, (Run(), 0.0))
+        if before.value is not None and stamp <= before.until:  # A late or doubled value is no repetition.
+            return value == before.value and stamp >= self._stale_since.get(link, inf)
         run, variation = follow(before, self._variation[link[0]], [(stamp, value)])
         travel = self._travel.get(link[1], 0.0) + self._travel.get(link[2], 0.0)
         self._variation[link[0]] = variation
         self._runs[link] = run, travel_at_start if value == before.value else travel
-        if not run.repeats or run.probability(variation) >= _THRESHOLDS.live_run_probability:
+        if not run.repeats:
+            self._stale_since.pop(link, None)
+        elif self._is_improbable(link, run, variation, travel - travel_at_start):
+            self._stale_since.setdefault(link, stamp)
+            return True
+        return False
+
+    def _is_improbable(self, link: _Link, run: Run, variation: Variation, travel: float) -> bool:
+        """Return whether a working sensor would not repeat a value like that while its robots travel so many meters."""
+        if run.probability(variation) >= _THRESHOLDS.live_run_probability:
             return False
-        if stamp - run.since < _THRESHOLDS.live_run_duration_s:
+        if run.until - run.since < _THRESHOLDS.live_run_duration_s:
             return False
-        if travel - travel_at_start > _THRESHOLDS.stationary_travel_m:
+        if travel > _THRESHOLDS.stationary_travel_m:
             return True
         peer_may_move = any(robot not in self._travel for robot in link[1:3])
         return peer_may_move and variation.is_noise_dominated

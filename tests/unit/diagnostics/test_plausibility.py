@@ -4,7 +4,6 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from dgorl.cli.main import main
@@ -12,11 +11,10 @@ from dgorl.findings import Level
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.writer import write_folder
-from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi, YawRate, known_at
+from dgorl.measurements import Bearing, Displacement, Measurement, Odometry, Range, Rssi, known_at
 from dgorl.simulation.recording import simulate
 from dgorl.simulation.scenario import Scenario
 from dgorl.tools.diagnostics.log import check_log
-from dgorl.tools.diagnostics.plausibility import check_plausibility
 from tests.support.recordings import recording
 
 TEAM = Scenario(robots=3, area=12.0, sensors=("range",), steps=180, odometry_noise=0.1, seed=3)
@@ -232,20 +230,3 @@ def test_a_run_names_values_in_a_wrong_unit(measured, words, tmp_path, capsys) -
     write_folder(Log(Path("made"), ("r1", "r2"), in_order([*steps, *measured])), tmp_path / "log")
     assert main(["run", str(tmp_path / "log"), "--no-report", "--out", str(tmp_path / "out")]) == 0
     assert words in " ".join(capsys.readouterr().out.split())
-
-
-@pytest.mark.parametrize("resolution", [1e-5, 1e-3])
-@pytest.mark.parametrize("dead_band", [0.0, 0.03])
-def test_a_dead_band_of_a_gyro_is_named(team: Log, dead_band: float, resolution: float) -> None:
-    rates = resolution * np.round(0.2 * np.sin(0.01 * np.arange(2000)) ** 3 / resolution)
-    rates[np.abs(rates) < dead_band] = 0.0
-    samples = tuple(YawRate("r2", 0.05 * k, rate) for k, rate in enumerate(rates.tolist()))
-    found = [each.what for each in check_plausibility(replace(team, measurements=samples), {}, team.settings())]
-    expected = "r2: the gyro reports no rate between 0 and 0.03 rad/s, so it misses gentle curves"
-    assert found == ([expected] if dead_band else [])
-
-
-@pytest.mark.parametrize("rates", [[0.0], [0.0, 0.05], [0.01 * k for k in range(40)]])
-def test_an_ideal_or_coarse_gyro_has_no_dead_band(team: Log, rates: list[float]) -> None:
-    samples = tuple(YawRate("r2", 0.05 * k, rate) for k, rate in enumerate(rates))
-    assert not list(check_plausibility(replace(team, measurements=samples), {}, team.settings()))

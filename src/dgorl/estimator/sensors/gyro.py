@@ -23,6 +23,7 @@ from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.measurements import SMALLEST_SIGMA, Covariance, Displacement, Measurement, Movement, Odometry, YawRate
+from dgorl.sensing.dead_band import DeadBand
 from dgorl.sensing.disagreement import DISAGREEMENT, Disagreement
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.gyro_check import CHECK, Context, GyroCheck, Window
@@ -161,6 +162,7 @@ class GyroState(Struct):
     run: GyroRun = GyroRun()
     stuck: tuple[float, GyroRun] | None = None
     """When the gyro was first stuck at one value, and the latest such run."""
+    dead_band: DeadBand = DeadBand()
     window: Window | None = None
     check: GyroCheck = GyroCheck()
     epoch: int | None = None
@@ -206,6 +208,8 @@ class GyroState(Struct):
             return []
         stuck = None if self.stuck is None else self.stuck[1].fault(robot, self.stuck[0])
         found = [fault for fault in (self.check.fault(robot, self.first), stuck) if fault is not None]
+        if not found and self.dead_band.is_shown:
+            return [self.dead_band.fault(robot)]
         if not found and self.doubt.since < inf:
             return [disagreement_fault(robot, self.doubt.since)]
         return found
@@ -355,7 +359,10 @@ def _fuse(
     rate, missed = None, 0.0
     if raw is not None:
         missed = _watch_for_repeats(step, own, state.scale * raw - state.bias, state, context)
-        if not state.run.is_stuck:
+        state.dead_band = state.dead_band.extended(own)
+        if _may_hide_turn(step, own, raw, state.dead_band):
+            missed = 0.0
+        elif not state.run.is_stuck:
             if state.undisturbed is not None:
                 _revoke_false_bias(step, state.scale * raw, state.undisturbed, state)
             rate = _measure_bias(step, state.scale * raw - state.bias, state)
@@ -373,6 +380,11 @@ def _fuse(
     if state.undisturbed is not None or state.hidden.difference:
         fused = _cover_hidden_turn(fused, state)
     return _compare(step, fused, rate, state, context)
+
+
+def _may_hide_turn(step: _Step, own: list[tuple[float, float]], raw: float, dead_band: DeadBand) -> bool:
+    """Return whether a dead band may have zeroed samples of a step in which the robot moves."""
+    return dead_band.is_possible and not (raw and all(rate for _, rate in own)) and not _is_parked(step)
 
 
 def _watch_for_repeats(

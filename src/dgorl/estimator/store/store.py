@@ -22,6 +22,7 @@ from dgorl.estimator.sensors.odometry import declared_type, motion_settings
 from dgorl.estimator.store.absences import Absences
 from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.gyro import GyroRecord, StoredData
+from dgorl.estimator.store.mirrors import Mirrors
 from dgorl.estimator.store.pending import Batch, PendingQueue
 from dgorl.estimator.store.segments import SegmentKey, Trajectory, motion_values
 from dgorl.estimator.store.selection import UNREPORTED, ScalarMeasurement
@@ -32,6 +33,7 @@ from dgorl.estimator.times import CHECKPOINT_INTERVAL, KEYFRAMES_PER_SECOND, MAX
 from dgorl.measurements import (
     BODY_ORIGIN,
     WORLD,
+    Bearing,
     Displacement,
     Fix,
     Height,
@@ -72,6 +74,7 @@ class MeasurementStore:
             kind.name: Table(kind, kind.sensor(configuration).thinning, kind.link_model(configuration))
             for kind in KINDS
         }
+        self.mirrors = Mirrors(configuration, self.tables["bearing"])
         self.poses: list[RelativePose] = []
         self.heights: dict[str, Heights] = {}
         self.fixes: dict[str, Fixes] = {}
@@ -129,9 +132,14 @@ class MeasurementStore:
         """
         late, fresh = self.pending.ready(now, checkpoint_due, self._select_new)
         self.last_accepted = list(chain(*late.values(), *fresh.values()))
+        bearings = [*late.get(Bearing, ()), *fresh.get(Bearing, ())]
+        odometry = chain.from_iterable(
+            each.get(kind, ()) for each in (late, fresh) for kind in (Odometry, Displacement)
+        )
+        revised = self.mirrors.observe(bearings, odometry, now - self.configuration.history)
         changed = self._take(late)
         self.pending.note_rewind(checkpoint_due, changed < inf)
-        return min(changed, self._take(fresh))
+        return min(revised, changed, self._take(fresh))
 
     def stay_until(self, now: float) -> bool:
         """Let the robots that are switched off stand until ``now`` seconds, and return whether any does."""
@@ -225,7 +233,8 @@ class MeasurementStore:
             return [
                 m
                 for m in measured
-                if m.stamp > table.newest_of.get(author(m), -inf) or not any(map(table.has, self._calibrate(kind, [m])))
+                if m.stamp > table.newest_of.get(author(m), -inf)
+                or not any(map(table.has, self._correct(kind, self._calibrate(kind, [m]))))
             ]
         if issubclass(of_class, Movement):
             ends = self.driven
@@ -264,6 +273,10 @@ class MeasurementStore:
                     continue
             reported = UNREPORTED if nlos is None else nlos
             yield ScalarMeasurement(stamp, first, second, value, sigma, a, b, reported, exchange)
+
+    def _correct(self, kind: Kind, scalars: Iterable[ScalarMeasurement]) -> Iterable[ScalarMeasurement]:
+        """Return calibrated measurements as their table holds them."""
+        return filter(None, map(self.mirrors.correct, scalars)) if kind.measurement is Bearing else scalars
 
     def _take(self, fresh: Batch) -> float:
         """Store new measurements, and return the earliest time in seconds that changed."""
@@ -328,7 +341,7 @@ class MeasurementStore:
             first = dict(map(get, reversed(scalars)))  # They are in time order, and a dictionary keeps the last value.
             for robot, last in dict(map(get, scalars)).items():
                 _widen(self.named, robot, first[robot], last)
-        changed = self.tables[kind.name].add(scalars)
+        changed = self.tables[kind.name].add(list(self._correct(kind, scalars)))
         beacons = self.configuration.beacons
         if self._tags:
             self.rejected.update(explain_unused(kind.name, scalars, self._tags, beacons))
@@ -369,8 +382,9 @@ class MeasurementStore:
         return StoredData(self.configuration, self.tables["range"].core.tuples, self.trajectories, self._gyros)
 
     def sensor_faults(self) -> list[SensorFault]:
-        """Return what the checks of the robots' gyros have found."""
-        return [fault for robot, gyro in sorted(self._gyros.items()) for fault in gyro.state.faults(robot)]
+        """Return what the checks of the robots' gyros and bearings have found."""
+        gyros = [fault for robot, gyro in sorted(self._gyros.items()) for fault in gyro.state.faults(robot)]
+        return [*gyros, *self.mirrors.faults()]
 
     def _fuse(self, robot: str, team_changed: float) -> float:
         """Extend or revise the trajectory of a robot with a gyro. Return the earliest time that changed."""

@@ -6,7 +6,7 @@ right, so that no bin spans a multiple of 5 s.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from copy import copy
 from math import ceil, exp, inf, nextafter
 from operator import attrgetter, itemgetter
@@ -158,6 +158,23 @@ class Table:
         self.core.remove(moved)
         self.core.insert(self._at_antennas(moved))
         return stamp
+
+    def revise(
+        self, author: str, since: float, change: Callable[[ScalarMeasurement], ScalarMeasurement | None]
+    ) -> float:
+        """Change or drop a robot's rows from ``since`` seconds on. Return the time of the first, or infinity.
+
+        The rows must have no exchange numbers.
+        """
+        rows = [row for row in self.core.tuples(since, inf) if row[self._author] == author]
+        self.core.remove(rows)
+        self.core.insert(filter(None, (change(ScalarMeasurement(*row, None)) for row in rows)))
+        for slot, (rank, best) in list(self._best.items()):
+            if best[self._author] == author and best.stamp >= since:
+                del self._best[slot]
+                if (changed := change(best)) is not None:
+                    self._best[slot] = (rank[0], changed.order), changed
+        return min((row[0] for row in rows), default=inf)
 
     def _at_antennas(self, rows: Iterable[tuple[Any, ...]]) -> Iterable[tuple[Any, ...]]:
         """Return measurements as the core holds them, which is with the antennas that ranges have named."""

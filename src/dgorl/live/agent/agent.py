@@ -44,7 +44,6 @@ from dgorl.protocol.journal.schema import JournalError
 from dgorl.runtime.deferred import changed
 from dgorl.sensing.corrections import describe_unknown_names
 from dgorl.sensing.held_fix import HeldFix
-from dgorl.sensing.screening import StreamScreen
 
 BAD_LINE, DISK = "bad line", "journal"
 """The keys under which an estimate's ``rejected`` counts unreadable input lines and failed journal writes."""
@@ -106,7 +105,6 @@ class Agent:
         self.may_thin = team.configuration.distribution == "gossip"  # Rounds need the same graph on all robots.
         """Whether the estimator gets fewer measurements during an overload."""
         self._rejected: Counter[str] = Counter()
-        self._screen = StreamScreen(self._rejected)
         self._continuity = Continuity(journal.jumps)
         self._last_message = now
         self._exchanged_at = now
@@ -144,7 +142,8 @@ class Agent:
         self._unsent: deque[Sealed] = deque()
         self._update_stamp: float | None = None
         segment = self._restore(now)
-        self._sensors = OwnSensors(self.robot, team.configuration, journal)
+        self._sensors = OwnSensors(self.robot, team.configuration, journal, self._rejected)
+        self._handling = self._sensors.handling
         self._downtime = Downtime(self.robot, team.configuration, journal.odometry_mark)
         self._bundler = Bundler(
             team.team,
@@ -180,7 +179,7 @@ class Agent:
                     self._hold(each.fix)
                 elif isinstance(each, Carried):
                     self._pick_up(each.stamp)
-                elif isinstance(each, Moved) or self._screen.accept(each):
+                else:
                     self.take(self._without_clock_step(each))
         except MeasurementError as error:
             self._rejected[error.reason if isinstance(error, InvalidValue) else BAD_LINE] += 1
@@ -189,7 +188,7 @@ class Agent:
 
     def _pick_up(self, stamp: float) -> None:
         """Leave out the odometry from ``stamp`` seconds on, and end the permit of the predictions at once."""
-        self._sensors.pick_up(stamp)
+        self._handling.pick_up(stamp)
         self._forget_odometry_poses(stamp)
         self._save_segment()
         if (latest := self.latest) is not None and latest.permit is not None:
@@ -250,7 +249,7 @@ class Agent:
         """Accept the robot's pose in its odometry frame."""
         if isinstance(pose, FirstPose):
             pose = FramePose(pose.robot, pose.stamp, pose.x, pose.y, pose.theta)
-            if not self._sensors.is_carried:
+            if not self._handling.is_carried:
                 self._downtime.note_restart()
         self._announcer.state(pose)
         for each in self._downtime.add_pose(pose):
@@ -279,23 +278,23 @@ class Agent:
 
     def _accept(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
-            self._sensors.put_down(measured.stamp)
+            self._handling.put_down(measured.stamp)
             self._forget_odometry_poses(measured.stamp)
             self._queue(measured)
         elif (corrected := self._sensors.correct(measured)) is not None:
             if isinstance(corrected, Fix) and corrected.by_operator:
-                corrected = self._sensors.repeater.supersede(corrected)
+                corrected = self._handling.repeater.supersede(corrected)
             self._queue(corrected)
             if isinstance(corrected, OdometryRow) and isinstance(measured, OdometryRow):
                 self._odometry_shift = corrected.end - measured.end
-                if repeated := self._sensors.repeater.follow(corrected):
+                if repeated := self._handling.repeater.follow(corrected):
                     self._queue(repeated)
 
     def _hold(self, fix: Fix) -> None:
         """Accept a fix, and repeat it until the robot moves."""
         if isinstance(corrected := self._sensors.correct(fix), Fix):
             self._queue(corrected)
-            self._sensors.repeater.hold(corrected)
+            self._handling.repeater.hold(corrected)
 
     def _queue(self, measured: Measurement | Moved) -> None:
         if isinstance(measured, Moved):
@@ -511,18 +510,19 @@ class Agent:
     def _report(self, now: float, *, final: bool = False, override: Override | None = None) -> Report:
         report = self._estimator.report(now, override)
         self._update_stamp = None
+        faults = *self._sensors.faults, *self._estimator.own_faults
         try:
             self.journal.flush()
             self.journal.set_jumps(self._continuity.unused_jumps)
-            self._sensors.save()
+            self._sensors.save(faults)
             self._sensors.save_segment(self._bundler.newest_track)
         except JournalError as error:
             self._note_journal_error(error)
         traffic = self.transport.traffic
-        late = () if self._sensors.is_carried else late_odometry(self.robot, self._odometry_end, report.stamp)
+        late = () if self._handling.is_carried else late_odometry(self.robot, self._odometry_end, report.stamp)
         if not late and self._odometry_end > -inf:
             self._starts_until = -inf
-        own_faults = *self._sensors.faults, *self._sensors.carrying(), *(late if now >= self._starts_until else ())
+        own_faults = *faults, *self._handling.notices(), *(late if now >= self._starts_until else ())
         report = changed(
             report,
             data=self._estimator.data,
@@ -556,7 +556,7 @@ class Agent:
         unheard = (name for name in roster.robots if name != self.robot and name not in report.peers)
         silent = {name: _SILENT for name in unheard if roster.is_robot(name)}
         permit = self._issuer.issue_for(report, report.updated, max(report.updated, self._exchanged_at))
-        if self._sensors.is_carried:
+        if self._handling.is_carried:
             permit = stop_for_carrying(permit, self.robot)
         if self.latest is not None:
             self._estimator.latest = replace(self.latest, permit=permit, silent_peers=silent)
@@ -567,9 +567,9 @@ class Agent:
         if self.latest is None or verdict is None:
             return None
         is_outdated = self.latest.epoch not in (None, segment_epoch(self.journal.epoch, self._bundler.newest_track))
-        if not (self._sensors.is_carried or is_outdated):
+        if not (self._handling.is_carried or is_outdated):
             return verdict
-        status = WorldStatus.CARRIED if self._sensors.is_carried else WorldStatus.MOVED
+        status = WorldStatus.CARRIED if self._handling.is_carried else WorldStatus.MOVED
         return verdict_without_pose(status, self.robot, verdict.jumps)
 
     def close(self) -> None:

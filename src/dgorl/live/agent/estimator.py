@@ -46,6 +46,7 @@ from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
 from dgorl.runtime.deferred import changed
 from dgorl.sensing.corrections import Corrector, split_corrections
+from dgorl.sensing.faults import SensorFault
 
 if TYPE_CHECKING:
     from dgorl.live.clocks.team_time import ClockedTeam
@@ -141,6 +142,11 @@ class Estimator:
     def rejected(self) -> Counter[str]:
         """The counts of rejected measurements and bundles, by reason."""
         return self._refused + self._team.history.rejected + self._feed.rejected
+
+    @property
+    def own_faults(self) -> list[SensorFault]:
+        """The faults that the measurement store has found in this robot's sensors."""
+        return [fault for fault in self._team.history.sensor_faults() if fault.robot == self._clock[0]]
 
     @property
     def failures(self) -> deque[Failure]:

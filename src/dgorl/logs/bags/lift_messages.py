@@ -11,7 +11,7 @@ from dgorl.logs.bags.fields import Definitions, FieldError, number
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import BOOL, KIDNAP_STATUS, WHEEL_DROPS
 from dgorl.logs.bags.pose_messages import PoseSample
-from dgorl.logs.odometry_heights import CLIMB_M
+from dgorl.sensing.height_direction import CLIMB_M
 
 FLAG_FIELDS = {KIDNAP_STATUS: "is_kidnapped", **dict.fromkeys(WHEEL_DROPS, "state")}
 """The field that shows a lift, for the message types of known bases."""

@@ -59,7 +59,7 @@ def recompute(
             localizer.team.add_bundle(bundle.frame_pose)
             localizer.team.add_stop(bundle.robot, bundle.moved_at)
             for measurement in bundle.measurements:
-                localizer.team.add(measurement)  # Its author has checked the NLOS flag.
+                localizer.team.add(measurement)  # Its author has checked it.
         if due < checkpoint_due(now):  # Without an update in between, the data would be rejected as too old.
             localizer.update(_known(together[-1]))
     return Localizer(robot, team=localizer.team).update(now)  # The updates above must not hold its timestamp.

@@ -19,10 +19,10 @@ from dgorl.configuration import Configuration
 from dgorl.estimator.store.heights import Heights, heights_of
 from dgorl.findings import Finding, note, warning
 from dgorl.logs.log import Log
-from dgorl.logs.odometry_heights import CLIMB_M
 from dgorl.logs.stamps import active_spans
 from dgorl.measurements import Height, Range, Rssi
 from dgorl.se2 import Array
+from dgorl.sensing.height_direction import CLIMB_M
 from dgorl.sensing.height_offsets import configured_offset
 from dgorl.sensing.radio import antennas_of
 from dgorl.tools.calibration.heights import find_jumping, is_estimating_offsets

@@ -1,6 +1,5 @@
 """Checks that speeds, turn rates, ranges, RSSI values and uncertainties are plausible in their documented units."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from math import pi, radians
 
@@ -11,7 +10,7 @@ from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.findings import Finding, problem, warning
 from dgorl.io.dates import date_suffix
 from dgorl.logs.log import Log
-from dgorl.measurements import Bearing, Displacement, Height, Movement, Range, Rssi, YawRate
+from dgorl.measurements import Bearing, Displacement, Height, Movement, Range, Rssi
 from dgorl.se2 import Array
 from dgorl.tools.diagnostics.repairs.streams import Link, measure_steps, split_into_links
 
@@ -39,10 +38,6 @@ _MOST_RANGES = 50_000
 """The size of the ranges is checked on at most this many."""
 _RANGE_RATE_SHORTEST_S, _RANGE_RATE_LONGEST_S = 2.0, 10.0
 """The rate of change of a range is computed from measurements that are this many seconds apart."""
-_DEAD_BANDS_RAD_S = 0.003, 0.1
-"""A narrower dead band does no harm. A wider gap around zero may be real, and the gyro's check notices a false one."""
-_LEAST_EDGE_VALUES = 15
-"""This many distinct rates up to twice the smallest one show that the gap is neither a resolution nor chance."""
 
 
 Steps = Mapping[str, Sequence[Movement]]
@@ -72,23 +67,8 @@ def check_plausibility(log: Log, odometry: Steps, configuration: Configuration) 
     for robot, steps in odometry.items():
         yield from _motion(robot, steps, configuration, flies=robot in drones) if steps else ()
     yield from check_range_size([m for m in log.measurements if isinstance(m, Range)], configuration)
-    yield from _dead_bands([m for m in log.measurements if isinstance(m, YawRate)])
     yield from _rssi([m.dbm for m in log.measurements if isinstance(m, Rssi)])
     yield from _bearings([m for m in log.measurements if isinstance(m, Bearing)], configuration)
-
-
-def _dead_bands(samples: Sequence[YawRate]) -> Iterator[Finding]:
-    """Warn of each gyro that reports slow turns as exactly zero. To the estimator, they look like unequal wheels."""
-    rates = defaultdict[str, list[float]](list)
-    for sample in samples:
-        rates[sample.robot].append(sample.yaw_rate)
-    narrowest, widest = _DEAD_BANDS_RAD_S
-    for robot, own in sorted(rates.items()):
-        smallest, *others = np.unique(np.abs(own))[: 1 + _LEAST_EDGE_VALUES].tolist()
-        has_edge = smallest == 0.0 and len(others) == _LEAST_EDGE_VALUES and others[-1] < 2 * others[0]
-        if has_edge and narrowest < others[0] < widest:
-            what = f"{robot}: the gyro reports no rate between 0 and {others[0]:.2g} rad/s, so it misses gentle curves"
-            yield warning(AREA, what, "switch off the dead band in the IMU's driver")
 
 
 def _motion(robot: str, rows: Sequence[Movement], configuration: Configuration, *, flies: bool) -> Iterator[Finding]:
