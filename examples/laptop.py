@@ -8,7 +8,8 @@ A datagram is the robot's name and then one input line of an agent per line, wit
     {"type":"odometry","start":7.1,"end":7.2,"v":0.3,"omega":0.0}
     {"type":"range","stamp":7.2,"peer":"r1","range":2.4}
 
-Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or with --estimates its whole estimate.
+Ten times a second, each robot gets {"v":...,"omega":...} from triangle.py, or with --estimates its estimate, which is
+shortened to fit into one datagram.
 The last command is a stop. A robot must also stop when its last command is 0.5 s old.
 
 Without --host, this program listens on loopback. It signs and encrypts nothing, so anybody who reaches its address can
@@ -24,12 +25,42 @@ import sys
 import time
 from collections.abc import Collection
 from contextlib import suppress
+from typing import Any
 
 from triangle import LEADER, SLOTS, Triangle
 
-from dgorl import Configuration, Hub, MeasurementError
+from dgorl import Configuration, Estimate, Hub, MeasurementError
 
 CYCLE_S = 0.1
+DATAGRAM_BYTES = 1472
+"""A longer datagram is split into fragments, which an ESP8266 never sees."""
+PEER_DETAILS = "hypotheses", "reason", "resolve_by", "tangent_covariance", "range_bounds"
+DETAILS = "calibration", "formation", "world_position", "faults", "walls", "fresh", "bodies", "rejected", "team_pose"
+"""An estimate loses the details of its peers, and then these keys in their order until it fits."""
+
+
+def rounded(value: Any) -> Any:
+    """Return JSON data whose numbers have three decimals, or four digits if they are below 1."""
+    if isinstance(value, dict):
+        return {key: rounded(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [rounded(each) for each in value]
+    if isinstance(value, float):
+        return round(value, 3) if abs(value) >= 1 else float(f"{value:.4g}")
+    return value
+
+
+def encode(estimate: Estimate) -> bytes:
+    """Return as much of an estimate as fits into one datagram. ``dgorl.read_estimate`` reads it."""
+    kept = rounded(estimate.to_dict())
+    for name, peer in kept["peers"].items():
+        kept["peers"][name] = {key: value for key, value in peer.items() if key not in PEER_DETAILS}
+    for key in DETAILS:
+        del kept[key]
+        answer = json.dumps(kept, separators=(",", ":")).encode()
+        if len(answer) <= DATAGRAM_BYTES:
+            break
+    return answer
 
 
 def serve(link: socket.socket, addresses: dict[str, tuple[str, int]], *, sends_estimates: bool) -> None:
@@ -50,10 +81,10 @@ def serve(link: socket.socket, addresses: dict[str, tuple[str, int]], *, sends_e
                     print(f"{address[0]}: {error}", file=sys.stderr)
         for name, estimate in hub.estimates(time.monotonic()).items():
             v, omega = controllers[name](estimate)
-            answer = estimate.to_dict() if sends_estimates else {"v": round(v, 3), "omega": round(omega, 3)}
+            command = json.dumps({"v": round(v, 3), "omega": round(omega, 3)}).encode()
             try:
                 if name in addresses:
-                    link.sendto(json.dumps(answer).encode(), addresses[name])
+                    link.sendto(encode(estimate) if sends_estimates else command, addresses[name])
             except OSError as error:  # One robot that is out of reach must not stop the others.
                 print(f"{name}: {error}", file=sys.stderr)
 
