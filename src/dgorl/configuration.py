@@ -28,7 +28,7 @@ from dgorl.runtime.pickles import restorable
 
 Kernel = Literal["none", "huber", "cauchy", "huber_negative", "cauchy_negative"]
 Solver = Literal["native", "g2o", "gtsam"]
-Clock = Literal["shared", "estimated"]
+Clock = Literal["auto", "shared", "estimated"]
 MeasuredOdometry = Literal[
     "differential", "skid_steer", "omnidirectional", "gyro_aided", "visual_inertial", "ackermann"
 ]
@@ -339,8 +339,8 @@ class Configuration:
     """With gossip, every robot estimates the whole team. With gbp or consensus, each optimizes its own part."""
     neighbourhood: int | Literal["all"] = "all"
     """Number of robots that each robot estimates in a large team, including itself, or all."""
-    clock: Clock = "shared"
-    """With shared, all timestamps use one clock. With estimated, the robots' clock offsets are estimated."""
+    clock: Clock = "auto"
+    """With auto, agents correct clocks that differ. With shared they trust all. With estimated they agree on one."""
     calibration: bool | Literal["priors"] = True
     """Whether to estimate sensor errors and noise online. The value `priors` only adds their prior uncertainty."""
     priors: Priors = field(default_factory=Priors)

@@ -217,8 +217,8 @@ def print_setup_warnings(log: Log, configuration: Configuration, initial: str, c
     findings += check_plausibility(log, odometry_by_robot(log), configuration)
     findings += check_tag_settings(log, configuration)
     findings += check_stray_fixes(log, configuration)
-    findings += check_maps(log, configuration) if configuration.clock == "shared" else ()
-    doubts = check_anchors(log, configuration, proves=False) if configuration.clock == "shared" else []
+    findings += check_maps(log, configuration) if configuration.clock != "estimated" else ()
+    doubts = check_anchors(log, configuration, proves=False) if configuration.clock != "estimated" else []
     findings += (each for each in doubts if each.level in (Level.WARNING, Level.PROBLEM))
     if initial == "known":
         findings += check_initial_poses(log, configuration)
@@ -302,7 +302,7 @@ def _write_results(session: Session, errors: Console) -> tuple[dict[str, Any], l
             with show_activity("smoothing", errors):
                 records, about["smoothed"] = _record_smoothed(smoother, live, log, folder)
         records = replace(records, trace=trace and trace.since(float(records.stamps[0])))
-        if configuration.clock == "shared":
+        if configuration.clock != "estimated":
             records = with_tag_readings(records, shown_log.measurements, corrected)
         records = replace(
             records, clear_links=find_clear_links(shown_log, corrected, list_world_paths(records.team_poses))

@@ -1,7 +1,7 @@
 """Estimates for a whole team on one computer, from the lines of robots that are too small for an agent."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from math import inf
 
 import msgspec
@@ -10,46 +10,75 @@ from dgorl.configuration import Configuration
 from dgorl.errors import MeasurementError
 from dgorl.estimate import Estimate
 from dgorl.io.size_limits import json_problem
-from dgorl.live.agent.sensor_lines import Carried, read_line
+from dgorl.live.agent.handling import Handling
+from dgorl.live.agent.sensor_lines import Carried, Notice, check_time, read_line
+from dgorl.live.clocks.arrival_clock import ArrivalClock
+from dgorl.live.clocks.shifting import Shifter
 from dgorl.localizer import Localizer, Team
-from dgorl.measurements import LARGEST, Measurement, Movement, YawRate
+from dgorl.measurements import LARGEST, Fix, FramePose, Measurement, Movement
 from dgorl.permit.issuer import PermitIssuer, stop_for_carrying
 from dgorl.permit.settings import PermitSettings
 from dgorl.protocol.bundles.bundle import Moved
 from dgorl.runtime.deferred import changed
-from dgorl.sensing.screening import StreamScreen
-
-LARGEST_DRIFT = 1e-3
-"""The clock of a microcontroller is taken to be slow by at most this share."""
-RESTART_S = 2.0
-"""A clock has restarted if a line seems to be this much later or earlier than those before it."""
+from dgorl.sensing.held_fix import HeldFix
 
 
 class _Times(msgspec.Struct):
+    type: str = ""
     stamp: float | None = None
     end: float | None = None
 
 
-@dataclass
 class _Robot:
-    """What the hub knows of one robot's clock and odometry."""
+    """Takes one robot's measurements from its own clock to its localizer."""
 
-    offset: float = inf
-    """The hub's time less the robot's, in seconds, from the line that has arrived the fastest."""
-    heard_at: float = 0.0
-    stamp: float = -inf
-    """The newest time on the robot's clock."""
-    epoch: int = 0
-    is_carried: bool = False
-    odometry_end: tuple[float, float] = (-inf, -inf)
-    """On the robot's clock and on the hub's."""
+    def __init__(self, localizer: Localizer) -> None:
+        self.clock = ArrivalClock()
+        self.handling = Handling(localizer.robot)
+        self.issuer = PermitIssuer(localizer.robot, PermitSettings(localizer.team.configuration))
+        self._localizer = localizer
+        self._shifter = Shifter()
+        self._epoch = 0
+
+    def take(self, read: Measurement | Notice, offset: float) -> None:
+        """Take the content of a line, whose times are ``offset`` seconds behind the hub's."""
+        if isinstance(read, Moved):
+            self.relocalize(read.stamp + offset)
+        elif isinstance(read, Carried):
+            self.handling.pick_up(read.stamp + offset)
+        elif isinstance(read, HeldFix):
+            fix = self._shifter.shift(read.fix, offset)
+            self._localizer.add(fix)
+            self.handling.repeater.hold(fix)
+        elif isinstance(read, FramePose):
+            raise MeasurementError("an `odometry_pose` line needs an agent; send `odometry` or `displacement` to a hub")
+        else:
+            self._add(self._shifter.shift(read, offset))
+
+    def relocalize(self, stamp: float) -> None:
+        """Let the odometry begin anew at ``stamp`` seconds."""
+        self._epoch += 1
+        self.handling.put_down(stamp)
+
+    def _add(self, measured: Measurement) -> None:
+        if self.handling.voids(measured):
+            return
+        if isinstance(measured, Movement):
+            step = replace(measured, epoch=self._epoch)
+            self._localizer.add(step)
+            if repeated := self.handling.repeater.follow(step):
+                self._localizer.add(repeated)
+        elif isinstance(measured, Fix) and measured.by_operator:
+            self._localizer.add(self.handling.repeater.supersede(measured))
+        else:
+            self._localizer.add(measured)
 
 
 class Hub:
     """Locates all ``robots`` from their input lines, which are those of an agent.
 
-    Each robot may use its own clock, such as the seconds since it booted. The hub finds its offset from the times of
-    arrival. A robot whose clock restarts is relocalized. Calls must not overlap.
+    Each robot may use its own clock, such as the seconds since it booted. The hub finds its offset and its rate from
+    the times of arrival. A robot whose clock restarts is relocalized. Calls must not overlap.
     """
 
     def __init__(self, robots: Iterable[str], configuration: Configuration | None = None) -> None:
@@ -59,34 +88,25 @@ class Hub:
         self._members = {*names, *team.configuration.beacons, *team.configuration.tags}
         self.localizers = {name: Localizer(name, team=team, robots=names) for name in names}
         """They share their measurements, so ``dgorl.record`` of any one records the team."""
-        self._issuers = {name: PermitIssuer(name, PermitSettings(team.configuration)) for name in names}
-        self._robots = {name: _Robot() for name in names}
-        self._screen = StreamScreen(team.history.rejected)
+        self._robots = {name: _Robot(localizer) for name, localizer in self.localizers.items()}
         self._updated_at = -inf
 
     def add_line(self, robot: str, line: bytes, now: float) -> None:
         """Take a robot's JSON line that has arrived at ``now`` seconds. Raises MeasurementError if it is unusable."""
         if robot not in self._robots:
             raise MeasurementError(f"{robot!r} is not in the team; its robots are {', '.join(self._robots)}")
-        stamp = _find_stamp(line)
-        state = _follow_clock(self._robots[robot], stamp, now)
-        configuration = self._configuration
-        read = read_line(line, robot, self._members, now, configuration.history, -state.offset, configuration)
+        sender = self._robots[robot]
+        history = self._configuration.history
+        kind, stamp = _find_kind_and_stamp(line)
+        read = read_line(line, robot, self._members, stamp, history, configuration=self._configuration)
+        restarts = sender.clock.restarts
+        offset = sender.clock.follow(kind, stamp, now)
+        if sender.clock.restarts > restarts:
+            sender.relocalize(now)
+        if not isinstance(read, Moved | Carried):  # However old these are, the pose is void.
+            check_time(stamp, now - offset, history)
         for each in read if isinstance(read, tuple) else (read,):
-            if isinstance(each, Moved):
-                state.epoch += 1
-                state.is_carried = False
-            elif isinstance(each, Carried):
-                state.is_carried = True
-            elif isinstance(each, Measurement) and not self._is_usable(each, state):
-                continue
-            elif isinstance(each, Movement):
-                self.localizers[robot].add(_continue_odometry(state, each))
-            elif isinstance(each, Measurement):
-                self.localizers[robot].add(each)
-            else:
-                raise MeasurementError("a hub takes measurements, `carried` and `moved`; this line needs an agent")
-        self._robots[robot] = state
+            sender.take(each, offset)
 
     def estimates(self, now: float) -> dict[str, Estimate]:
         """Return each robot's estimate at ``now`` seconds. It is an update if one is due, or else a prediction."""
@@ -94,22 +114,20 @@ class Hub:
         if is_update:
             self._updated_at = now
         found = {name: each.update(now) if is_update else each.predict(now) for name, each in self.localizers.items()}
-        return {name: self._attach_permit(each, now, is_update=is_update) for name, each in found.items()}
+        return {name: self._complete(each, now, is_update=is_update) for name, each in found.items()}
 
-    def _is_usable(self, measured: Measurement, state: _Robot) -> bool:
-        """Return whether a measurement passes the checks of an agent."""
-        if state.is_carried and isinstance(measured, Movement | YawRate):
-            return False
-        return self._screen.accept(measured)
-
-    def _attach_permit(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
-        estimate = self._issuers[estimate.robot].attach(estimate, now, is_update=is_update)
-        if estimate.permit is None or not self._robots[estimate.robot].is_carried:
-            return estimate
-        return changed(estimate, permit=stop_for_carrying(estimate.permit, estimate.robot))
+    def _complete(self, estimate: Estimate, now: float, *, is_update: bool) -> Estimate:
+        """Return an estimate with its permit, and with the faults of its robot's sensors, as an agent does."""
+        name = estimate.robot
+        handling = self._robots[name].handling
+        estimate = self._robots[name].issuer.attach(estimate, now, is_update=is_update)
+        if estimate.permit is not None and handling.is_carried:
+            estimate = changed(estimate, permit=stop_for_carrying(estimate.permit, name))
+        own = [*(fault for fault in self.localizers[name].sensor_faults() if fault.robot == name), *handling.notices()]
+        return changed(estimate, faults=(*own, *estimate.faults)) if own else estimate
 
 
-def _find_stamp(line: bytes) -> float:
+def _find_kind_and_stamp(line: bytes) -> tuple[str, float]:
     if problem := json_problem(line):
         raise MeasurementError(f"the line is not read: {problem}")
     try:
@@ -119,24 +137,4 @@ def _find_stamp(line: bytes) -> float:
     stamp = times.stamp if times.end is None else times.end
     if stamp is None or not abs(stamp) <= LARGEST:
         raise MeasurementError("the line has no time; give `stamp` or `end` in seconds")
-    return stamp
-
-
-def _follow_clock(state: _Robot, stamp: float, now: float) -> _Robot:
-    """Return a robot's state after a line. A delay only ever makes a line later, so the least offset is the best."""
-    offset = now - stamp
-    is_set_back = offset > state.offset + RESTART_S and stamp < state.stamp - RESTART_S
-    has_rebooted_unheard = offset > state.offset + RESTART_S and stamp < now - state.heard_at
-    if is_set_back or has_rebooted_unheard:
-        return _Robot(offset, now, stamp, state.epoch + 1)
-    offset = min(offset, state.offset + LARGEST_DRIFT * max(now - state.heard_at, 0.0))
-    return replace(state, offset=offset, heard_at=now, stamp=max(stamp, state.stamp))
-
-
-def _continue_odometry(state: _Robot, step: Movement) -> Movement:
-    """Let a step begin where the last one has ended, although the offset has changed in between."""
-    own_end, end = state.odometry_end
-    is_next = abs(step.start - state.offset - own_end) < 1e-4 and end < step.end
-    if step.end - state.offset > own_end:
-        state.odometry_end = step.end - state.offset, step.end
-    return replace(step, start=end if is_next else step.start, epoch=state.epoch)
+    return times.type, stamp

@@ -117,6 +117,8 @@ class TeamFile:
         """
         settings = without_input_settings(supplied_settings(self.configuration))
         settings.pop("site_map", None)
+        if self.configuration.clock == "auto":
+            settings.pop("clock", None)
         agreed = {
             "team": self.team,
             "robots": None if self.insecure else dict(self.robots),
@@ -282,8 +284,8 @@ class _Reader(YamlFile):
             raise self.error(where, f"{what} without surveyed anchors; {advice}")
         if not configuration.tags:
             raise self.error(where, "the gateway `world` has no tag; declare each, as in `odometry: {badge: none}`")
-        if configuration.clock != "shared":
-            raise self.error("clock", f"the agent of `{name}` needs `clock: shared`; synchronize the computers' clocks")
+        if configuration.clock == "estimated":
+            raise self.error("clock", f"the agent of `{name}` needs `clock: shared` or `auto`; leave that setting out")
 
     def _network(self, robots: Mapping[str, object], *, has_keys: bool) -> Network:
         try:
@@ -341,7 +343,7 @@ def _number(value: Any) -> bool:
 def find_distribution_problem(configuration: Configuration, robots: int) -> str:
     """Return why a live team of this size cannot use distributed optimization as configured, or an empty string."""
     reasons = {
-        "whose clocks differ (`clock: estimated`), as rounds need a shared clock": configuration.clock != "shared",
+        "whose clocks differ (`clock: estimated`), as rounds need a shared clock": configuration.clock == "estimated",
         "with beacons, which send no messages": bool(configuration.beacons),
         "in neighborhoods, whose graphs differ": configuration.neighbourhood != "all"
         and robots > configuration.neighbourhood,

@@ -157,7 +157,7 @@ def test_predictions_are_published_between_estimates(running: Running) -> None:
 
 def test_peers_discard_the_future_data_of_a_clock_that_was_set_back(tmp_path: Path) -> None:
     with Bench(tmp_path) as bench:
-        team = bench.team("robots: [r1, r2]")
+        team = bench.team("robots: [r1, r2]\nclock: shared")  # By default, that data is corrected and used.
         bench.start("r1", team)
         bench.offsets["r2"] = 20.0
         wrong = bench.start("r2", team).journal.epoch

@@ -15,7 +15,7 @@ from tests.support.sweeps import slow
     ("robots", "clock_offset"), [(2, -20.0), (3, -7.0), (3, 33.0), *slow((2, -7.0), (2, 33.0), (3, -20.0))]
 )
 def test_a_clock_that_is_wrong_is_named(lab: type, clock_offset: float, robots: int) -> None:
-    team = lab()
+    team = lab(clock="shared")
     for robot in ROBOTS[:robots]:
         team.start(robot, offset=clock_offset if robot == "r2" else 0.0)
     team.run(6.0)
@@ -47,15 +47,18 @@ def test_stopped_odometry_is_not_reported_as_a_wrong_clock(lab: type) -> None:
     assert problem.startswith("odometry of r2 has stopped: the newest that its peers have is 9 s old")
 
 
-def test_clocks_that_differ_are_named(lab: type) -> None:
-    team = lab()
+@pytest.mark.parametrize(("clock", "level"), [("shared", Level.PROBLEM), ("auto", Level.NOTE)])
+def test_clocks_that_differ_are_named(lab: type, clock: str, level: Level) -> None:
+    team = lab(clock=clock)
     for robot, offset in (("r1", 0.0), ("r2", 3.0), ("r3", 0.01)):
         team.start(robot, offset=offset)
     team.run(4.0)
     assert team.state()["robots"]["r2"]["clock"]["ahead_s"] == pytest.approx(2.99, abs=0.02)
     clocks = [f for f in team.findings() if f.area == "clocks"]
-    assert [(f.level, f.what) for f in clocks] == [(Level.PROBLEM, "r2: its clock is +2.990 s off the team's median")]
-    assert "clock: estimated" in clocks[0].advice
+    assert [(f.level, f.what.partition(";")[0]) for f in clocks] == [
+        (level, "r2: its clock is +2.990 s off the team's median")
+    ]
+    assert ("leave `clock`" in clocks[0].advice) == (clock == "shared")
 
 
 def test_estimated_clocks_are_synchronized(lab: type) -> None:

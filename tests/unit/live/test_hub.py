@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from dgorl import ClosedLoop, Configuration, Guard, Hub, MeasurementError, Status, se2
+from dgorl import ClosedLoop, Configuration, Fix, Guard, Hub, MeasurementError, Status, se2
 from dgorl.live.agent.robot_clock import RecordingClock
 from dgorl.live.agent.sensor_lines import line_of
 from dgorl.simulation.rehearsal import Rehearsal
@@ -63,3 +63,20 @@ def test_a_carried_robot_stands_until_it_is_put_down() -> None:
         speeds[k], _ = guard.filter(hub.estimates(now)["r1"], 0.3, 0.0)
     assert (speeds[49], speeds[120]) == (0.3, 0.3)
     assert not any(speeds[k] for k in range(50, 70))
+
+
+def test_a_dock_holds_its_robot_until_it_drives() -> None:
+    hub, added = Hub(["r1"], Configuration(docks={"home": (1.0, 2.0, 0.0)})), []
+    hub.localizers["r1"].team.listeners.append(added.append)
+    hub.add_line("r1", b'{"type":"dock","stamp":50.0,"dock":"home"}', 0.0)
+    for k in range(1, 61):
+        line = ODOMETRY % (49.9 + k / 10, 50 + k / 10)
+        hub.add_line("r1", line if k > 35 else line.replace(b'"v":0.3', b'"v":0'), k / 10)
+    assert [m.stamp for m in added if isinstance(m, Fix)] == pytest.approx([0.0, 0.1, 1.1, 2.1, 3.1], abs=0.11)
+
+
+def test_a_line_on_a_clock_far_behind_the_others_is_refused() -> None:
+    hub = Hub(["r1", "r2"])
+    hub.add_line("r1", ODOMETRY % (1.8e9, 1.8e9 + 0.1), 5.0)
+    with pytest.raises(MeasurementError, match="behind this robot's clock"):
+        hub.add_line("r1", b'{"type":"range","stamp":70,"peer":"r2","range":1}', 5.0)

@@ -26,7 +26,7 @@ def clock_mismatch(view: MeasurementView, ego: str, peer: str) -> Reason | None:
     That is assumed if all measurements of one robot lie far outside the time span of its odometry.
     """
     driven = view.driven
-    if view.configuration.clock != "shared" or peer not in driven or ego not in driven:
+    if view.configuration.clock == "estimated" or peer not in driven or ego not in driven:
         return None
     for robot in (ego, peer):
         first, last = driven[robot]

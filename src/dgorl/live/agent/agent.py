@@ -540,7 +540,7 @@ class Agent:
             tick_s=self._estimator.cpu_s,
             final=final,
             losses=self._gossip.losses(now),
-            faults=(*own_faults, *report.faults),
+            faults=(*own_faults, *self._estimator.clock_faults, *report.faults),
             delay=now - report.stamp,
             dead_reckoning=self._continuity.dead_reckoning,
             overloaded=self._overload.is_overloaded,

@@ -41,6 +41,7 @@ from dgorl.live.telemetry.report import Report
 from dgorl.localizer import Team
 from dgorl.measurements import WORLD, ClockKey, Measurement, Movement, Range, known_at, start_priors
 from dgorl.protocol.bundles.bundle import Bundle, Moved, Sealed
+from dgorl.protocol.bundles.retiming import Retimer
 from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.journal.journal import Journal
 from dgorl.protocol.journal.schema import JournalError
@@ -71,7 +72,7 @@ def _supersedes(new: SavedState, old: SavedState | None, history: float) -> bool
 def create_team(configuration: Configuration, home: ClockKey) -> Team | ClockedTeam:
     """Return an estimator for shared or for unsynchronized clocks. ``home`` is the robot's own name and epoch."""
     configuration = split_corrections(configuration)[1]  # Each agent corrects its own odometry.
-    if configuration.clock == "shared":
+    if configuration.clock != "estimated":
         team = Team(replace(configuration, distribution="gossip"), around=home[0])  # Rounds are not simulated.
         team.optimizes_updates = configuration.distribution != "gossip"  # The real rounds need the graph.
         return team
@@ -117,7 +118,7 @@ class Estimator:
         """Whether the measurements of the following updates are to be thinned."""
         self._is_thinning = False
         self._anticipated, self._cpu_ahead_s = -inf, 0.0
-        self._is_shared = team.configuration.clock == "shared"
+        self._is_shared = team.configuration.clock != "estimated"
         self._clock, self._file, self._journal = clock, team, journal
         self._roster = team.roster
         self._ego = team.frame_of(clock[0])
@@ -149,6 +150,11 @@ class Estimator:
         return [fault for fault in self._team.history.sensor_faults() if fault.robot == self._clock[0]]
 
     @property
+    def clock_faults(self) -> list[SensorFault]:
+        """A fault for each peer whose timestamps are corrected."""
+        return self._retimer.faults
+
+    @property
     def failures(self) -> deque[Failure]:
         """Estimator exceptions that wait to be logged."""
         return self._guard.failures
@@ -159,7 +165,17 @@ class Estimator:
 
     def offer(self, sealed: Sealed, *, is_restored: bool = False) -> None:
         """Queue a signed bundle of measurements that this robot made or received. Duplicates have no effect."""
-        self._feed.offer(sealed, is_restored=is_restored)
+        for each in self._retime(sealed, is_restored=is_restored):
+            self._feed.offer(each, is_restored=is_restored)
+            self._offer_to_predictions(each)
+
+    def _retime(self, sealed: Sealed, *, is_restored: bool) -> list[Sealed]:
+        """Return the bundles that can be queued once this one has arrived, each on the clock of the estimate."""
+        if self._file.configuration.clock != "auto":
+            return [sealed]
+        return self._retimer.take(sealed, is_restored=is_restored)
+
+    def _offer_to_predictions(self, sealed: Sealed) -> None:
         recent = self._bundled if sealed.bundle.robot == self._clock[0] else self._recent
         for row in sealed.bundle.odometry:
             recent.add(row)
@@ -244,7 +260,7 @@ class Estimator:
         """Call ``work`` with the estimate of the whole team at ``now`` seconds, and record exceptions instead of
         raising.
 
-        This requires ``clock: shared``.
+        This does not work with ``clock: estimated``.
         """
         began = time.process_time()
         if not self._guard.is_paused(now):
@@ -385,6 +401,7 @@ class Estimator:
         self._team = create_team(configuration, self._clock)
         self._continuity.note_new_estimator()
         self._feed = Feed(configuration, self._clock)
+        self._retimer = Retimer(self._clock)
         self._thinner = Thinner()
         self._ahead: list[Sealed] = []
         """Bundles that were accepted between updates. The journal lists them with the next update."""
@@ -392,7 +409,8 @@ class Estimator:
             if start.stamp >= since:
                 self._team.add(start)
         for sealed in known:
-            self._feed.offer(sealed)
+            for each in self._retime(sealed, is_restored=True):
+                self._feed.offer(each)
 
     def _restart(self, since: float) -> None:
         """Restart a failing estimator with only the data that arrived after ``since`` seconds."""

@@ -30,8 +30,10 @@ from math import inf
 
 from dgorl.configuration import Configuration
 from dgorl.estimator.times import CHECKPOINT_INTERVAL, LATE, checkpoint_due
+from dgorl.live.clocks.shifting import Shifter
 from dgorl.measurements import known_at
 from dgorl.protocol.bundles.bundle import Ranges, Sealed
+from dgorl.protocol.bundles.retiming import shift_bundle
 from dgorl.protocol.bundles.wire import reopen
 from dgorl.protocol.journal.schema import data_column
 
@@ -115,7 +117,7 @@ class Feed:
 
     def __init__(self, configuration: Configuration, own: tuple[str, int] | None = None) -> None:
         self.rejected: Counter[str] = Counter()
-        self._shared, self._own = configuration.clock == "shared", own
+        self._shared, self._own = configuration.clock != "estimated", own
         self._history = configuration.history
         self._waiting: list[_Queued] = []
         self._early: defaultdict[tuple[str, int], _Early] = defaultdict(_Early)
@@ -284,19 +286,20 @@ class Feed:
         for queued in waiting:
             if queued.last > now + NEAR_FUTURE_S:
                 early = self._early[queued.origin]
-                self.rejected["ahead of the clock"] += early.put(queued.last, next(self._order), queued.sealed.data)
+                self.rejected["ahead of the clock"] += early.put(queued, next(self._order))
             else:
                 self._waiting.append(queued)
         for early in self._early.values():
-            self._waiting.extend(_Queued.of(reopen(data)) for data in early.due(now + NEAR_FUTURE_S))
+            self._waiting.extend(map(_Queued.of, early.due(now + NEAR_FUTURE_S)))
         self._early = defaultdict(_Early, {origin: early for origin, early in self._early.items() if early.waiting})
 
     def _drop_superseded(self, offered: list[_Queued], now: float) -> None:
-        """Drop the bundles with future timestamps of each robot that has since restarted with a corrected clock."""
-        on_time = {q.origin for q in offered if now - LATE_BATCH_S <= q.sealed.bundle.cut <= now + NEAR_FUTURE_S}
+        """Drop the bundles with future timestamps of each robot whose clock has been corrected since."""
+        on_time = {q.origin: q for q in offered if now - LATE_BATCH_S <= q.sealed.bundle.cut <= now + NEAR_FUTURE_S}
         corrected = {robot for robot, _ in on_time}
-        for origin in [origin for origin in self._early if origin[0] in corrected and origin not in on_time]:
-            self.rejected["ahead of the clock"] += len(self._early.pop(origin).waiting)
+        for origin, early in list(self._early.items()):
+            if origin[0] in corrected and (origin not in on_time or on_time[origin].sequence > early.newest):
+                self.rejected["ahead of the clock"] += len(self._early.pop(origin).waiting)
 
     def _stopped(self, late: int, now: float) -> bool:
         """Return whether late bundles have stopped arriving or have waited long enough.
@@ -327,30 +330,38 @@ class Feed:
 class _Early:
     """Bundles with future timestamps from one epoch, kept encoded to save memory.
 
-    ``waiting`` is a heap of (due time in seconds, arrival order, signed bytes).
+    ``waiting`` is a heap of (due time in seconds, arrival order, signed bytes, time of the cut). ``newest`` is the
+    highest sequence number.
     """
 
     def __init__(self) -> None:
-        self.waiting: list[tuple[float, int, bytes]] = []
+        self.waiting: list[tuple[float, int, bytes, float]] = []
+        self.newest = -1
         self._bytes = 0
 
-    def put(self, latest: float, order: int, data: bytes) -> int:
-        """Keep a bundle until ``latest`` seconds, and return how many were dropped to make room."""
-        heappush(self.waiting, (latest, order, data))
+    def put(self, queued: _Queued, order: int) -> int:
+        """Keep a bundle until its last measurement is due, and return how many were dropped to make room."""
+        data = queued.sealed.data
+        heappush(self.waiting, (queued.last, order, data, queued.sealed.bundle.cut))
+        self.newest = max(self.newest, queued.sequence)
         self._bytes += len(data)
         before = len(self.waiting)
         while self._bytes > FUTURE_BYTES:
             self._next()
         return before - len(self.waiting)
 
-    def due(self, now: float) -> list[bytes]:
+    def due(self, now: float) -> list[Sealed]:
         """Remove and return the bundles that are due at ``now`` seconds."""
         found = []
         while self.waiting and self.waiting[0][0] <= now:
-            found.append(self._next())
+            data, cut = self._next()
+            sealed = reopen(data)
+            if shift := cut - sealed.bundle.cut:  # The signed data is on its author's clock.
+                sealed = Sealed(data, shift_bundle(sealed.bundle, shift, Shifter()))
+            found.append(sealed)
         return found
 
-    def _next(self) -> bytes:
-        data = heappop(self.waiting)[2]
+    def _next(self) -> tuple[bytes, float]:
+        _, _, data, cut = heappop(self.waiting)
         self._bytes -= len(data)
-        return data
+        return data, cut

@@ -247,7 +247,9 @@ class _Process:
         so that its peers keep its pose.
         """
         configuration = self.setup.team.configuration
-        may_wait = self.setup.pace is None and configuration.clock == "shared" and configuration.motion.stays_when_off
+        may_wait = (
+            self.setup.pace is None and configuration.clock != "estimated" and configuration.motion.stays_when_off
+        )
         is_announced = False
         while self.now() + SET_BACK_S < last and not self.stop.received:
             if not may_wait or time.monotonic() > BOOT_S:  # The monotonic clock counts from the boot.
@@ -354,11 +356,11 @@ class _Process:
     def _check_clock(self, agent: Agent) -> float:
         """Return how many seconds the sensors' timestamps are ahead of the robot's clock.
 
-        With ``clock: shared``, the robot's clock follows a step of the system clock. With ``clock: estimated``, it
+        The robot's clock follows a step of the system clock. With ``clock: estimated``, it
         ignores the step, so the sensors' timestamps must be corrected by the returned value.
         """
         ahead = self.clock.ahead() if self.setup.pace is None else 0.0
-        if not ahead or self.setup.team.configuration.clock != "shared":
+        if not ahead or self.setup.team.configuration.clock == "estimated":
             return ahead
         if abs(ahead) > LARGE_STEP_S:
             self._needs_new_session = True
@@ -368,7 +370,11 @@ class _Process:
         return 0.0
 
     def _follow_clock(self, *, may_run_backward: bool) -> None:
-        if self.setup.pace is None and self.setup.team.configuration.clock == "shared" and (step := self.clock.ahead()):
+        if (
+            self.setup.pace is None
+            and self.setup.team.configuration.clock != "estimated"
+            and (step := self.clock.ahead())
+        ):
             self._clock_step = self.now(), step
             self.clock.follow(may_run_backward=may_run_backward)
 

@@ -273,7 +273,7 @@ def read_line(
     if isinstance(first, Moved | Carried) and first.stamp < now - history:  # However old it is, the pose is void.
         return type(first)(now - history)
     if isinstance(first, Notice):
-        _check_time(first.stamp, now, history)
+        check_time(first.stamp, now, history)
     else:
         _check_peer_and_time(first, team, now, history)
     return measured
@@ -283,10 +283,11 @@ def _check_peer_and_time(measured: Measurement, team: Collection[str], now: floa
     for peer in robots_of(measured)[1:]:
         if peer not in team:
             raise MeasurementError(f"`{peer}` is not in the team file{nearest(peer, team)}")
-    _check_time(known_at(measured), now, history)
+    check_time(known_at(measured), now, history)
 
 
-def _check_time(stamp: float, now: float, history: float) -> None:
+def check_time(stamp: float, now: float, history: float) -> None:
+    """Raise MeasurementError if a timestamp in seconds does not fit the robot's clock, which shows ``now``."""
     if not now - history <= stamp <= now + FUTURE_LIMIT_S:
         where = "ahead of" if stamp > now else "behind"
         raise MeasurementError(f"stamp {stamp} is {abs(stamp - now):.1f} s {where} this robot's clock, {now:.3f} s")

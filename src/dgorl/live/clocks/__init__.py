@@ -1,5 +1,8 @@
-"""Clock synchronization for ``clock: estimated``, which maps each robot's clock to a common team time.
+"""Estimates the clocks of live robots. ``lines`` finds the offset and drift between two clocks, for three users.
 
-``lines`` estimates the offset and drift between two clocks, and ``maps`` combines all pairs for one 5 s interval.
-``clocks`` chains the intervals and chooses the reference clock. ``team_time`` converts timestamps for the estimator.
+With ``clock: auto``, ``peer_clocks`` relates each peer's clock to the robot's own. The hub's ``arrival_clock`` does
+that for a robot that only sends. ``shifting`` moves the measurements of both.
+
+With ``clock: estimated``, all robots agree on a team time. ``maps`` combines all pairs for one 5 s interval, ``clocks``
+chains the intervals and chooses the reference clock, and ``team_time`` converts timestamps for the estimator.
 """

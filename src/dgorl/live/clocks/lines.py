@@ -96,45 +96,45 @@ def pair_point(reading: ClockReading) -> tuple[ClockKey, ClockKey, Point, bool]:
     return receiver, sender, (reading.received, reading.sent), False
 
 
-def fit(there: Sequence[Point], back: Sequence[Point], a: float, b: float) -> Line | None:
+def fit(there: Sequence[Point], back: Sequence[Point], a: float, b: float, drift: float = DRIFT) -> Line | None:
     """Fit the offset and drift of clock b against clock a, or return None without messages in both directions.
 
     ``there`` and ``back`` hold (time on a, time on b) for the messages from a to b and from b to a. ``a`` and ``b`` are
-    the times in seconds that serve as the origin on each clock.
+    the times in seconds that serve as the origin on each clock. ``drift`` is the largest possible one in s/s.
     """
     upper = [(x - a, (y - b) - (x - a)) for x, y in there]
     lower = [(x - a, (y - b) - (x - a)) for x, y in back]
     if not upper or not lower:
         return None
-    polygon = _polygon(upper, lower)
+    polygon = _polygon(upper, lower, drift)
     if polygon:
         return _moments(polygon)
     starts = sorted({x for x, _ in upper} | {x for x, _ in lower})
     first, last = 0, len(starts) - 1  # All samples are infeasible together; the last alone is feasible.
     while last - first > 1:
         middle = (first + last) // 2
-        if _polygon(*_since(starts[middle], upper, lower)):
+        if _polygon(*_since(starts[middle], upper, lower), drift):
             last = middle
         else:
             first = middle
     upper, lower = _since(starts[last], upper, lower)
-    polygon = _polygon(upper, lower)
+    polygon = _polygon(upper, lower, drift)
     return _moments(polygon)._replace(since=starts[last]) if polygon and upper and lower else None
 
 
-def _since(start: float, *lists: list[Point]) -> tuple[list[Point], ...]:
-    return tuple(points[bisect.bisect_left(points, (start, -inf)) :] for points in lists)
+def _since(start: float, upper: list[Point], lower: list[Point]) -> tuple[list[Point], list[Point]]:
+    return upper[bisect.bisect_left(upper, (start, -inf)) :], lower[bisect.bisect_left(lower, (start, -inf)) :]
 
 
-def _polygon(upper: Sequence[Point], lower: Sequence[Point]) -> list[Point]:
+def _polygon(upper: Sequence[Point], lower: Sequence[Point], drift: float) -> list[Point]:
     """Return the polygon (offset, drift) of the lines below ``upper`` and above ``lower``. It may be empty."""
     below = [(t, d + RESOLUTION + WANDER * abs(t)) for t, d in upper]
     above = [(t, -d + RESOLUTION + WANDER * abs(t)) for t, d in lower]
-    most = min((d + DRIFT * abs(t) for t, d in below), default=1.0)
-    least = -min((d + DRIFT * abs(t) for t, d in above), default=1.0)
+    most = min((d + drift * abs(t) for t, d in below), default=1.0)
+    least = -min((d + drift * abs(t) for t, d in above), default=1.0)
     if most <= least:
         return []
-    polygon = [(least, -DRIFT), (most, -DRIFT), (most, DRIFT), (least, DRIFT)]
+    polygon = [(least, -drift), (most, -drift), (most, drift), (least, drift)]
     for sign, points in ((1.0, below), (-1.0, above)):
         for t, d in _hull(points):
             polygon = _cut(polygon, sign, t, d)

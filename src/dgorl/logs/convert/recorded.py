@@ -20,6 +20,7 @@ from dgorl.logs.log import Live, LiveStep, Log, Part, in_order
 from dgorl.logs.simulated_ranges import SIMULATED_RANGES
 from dgorl.logs.truth import split_truth, unique_by_time
 from dgorl.measurements import WORLD, ClockReading, Measurement, RelativePose, Start, valid_name
+from dgorl.protocol.releases import DEFAULTS_1FB5A3D, difference
 from dgorl.sensing.kinds import robots_of
 
 TRUTH = "geometry_msgs/msg/PoseStamped"
@@ -93,7 +94,8 @@ def _about(bag: Bag) -> About:
         raise LogError(bag.path, None, f"{ABOUT} contains the invalid name `{strange[0]}`")
     if version == 1 and about.live is not None:
         # Version 1 stored all settings of a journal. They must not all count as declared by the user.
-        return msgspec.structs.replace(about, configuration=changed_settings(about.configuration))
+        declared = difference(changed_settings(about.configuration), {"clock": DEFAULTS_1FB5A3D["clock"]})
+        return msgspec.structs.replace(about, configuration=declared)
     return about
 
 

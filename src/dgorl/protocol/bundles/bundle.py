@@ -78,7 +78,7 @@ class Bundle:
 
 @dataclass(frozen=True, slots=True)
 class Sealed:
-    """A bundle of measurements together with its signed encoding. ``data`` decodes to exactly ``bundle``."""
+    """A bundle together with its signed encoding. ``data`` decodes to ``bundle`` before any retiming."""
 
     data: bytes
     bundle: Bundle

@@ -13,9 +13,10 @@ from dgorl.configuration import tags_in
 from dgorl.errors import LogError
 from dgorl.io.text import counted
 from dgorl.measurements import valid_agent_name
-from dgorl.protocol.bundles.bundle import Bundle, Name
+from dgorl.protocol.bundles.bundle import Bundle, Name, Sealed
 from dgorl.protocol.bundles.envelope import Rejected
 from dgorl.protocol.bundles.keys import Roster
+from dgorl.protocol.bundles.retiming import Retimer
 from dgorl.protocol.bundles.thinning import Thinner
 from dgorl.protocol.bundles.wire import content, peek, unwrap_bundle
 from dgorl.protocol.journal.companions import MARK, PENDING, WAL, companion_size, find_companion
@@ -143,13 +144,37 @@ def _is_well_formed(kind: object, now: object, body: object) -> bool:
     return kind in tuple(Kind) and has_time and isinstance(body, bytes)
 
 
+class _Arrivals:
+    """Collects a journal's ``bundles`` in their order of arrival, and retimes them as its agent did."""
+
+    def __init__(self, robot: str) -> None:
+        self.bundles: dict[Name, Bundle] = {}
+        self._retimer = Retimer((robot, 0))
+        self._retimes = False
+
+    def begin(self, run: Run) -> None:
+        """Continue with the next run of the agent."""
+        self._retimer.home = self._retimer.home[0], run.epoch
+        self._retimes = run.settings.get("clock", "auto") == "auto"
+
+    def add(self, data: bytes, roster: Roster) -> Name:
+        """Decode the next bundle, and return its name. Raises Rejected if it is damaged."""
+        bundle = content(peek(unwrap_bundle(data, LARGEST_BUNDLE)[1], roster), roster)
+        self.bundles[bundle.name] = bundle
+        if self._retimes:
+            self.bundles |= {each.name: each.bundle for each in self._retimer.take(Sealed(data, bundle))}
+        return bundle.name
+
+
 def _contents(path: Path, database: sqlite3.Connection) -> Contents:
     # The files are read in the reverse order of writing, so that a running agent causes no gap between them.
     mark = read_mark(path)
     base, pending = PendingFile(path).read()
     facts = facts_of(database)
     team, robot = facts["team"], facts["robot"]
-    bundles: dict[int, Bundle] = {}
+    names: dict[int, Name] = {}
+    arrivals = _Arrivals(robot)
+    by_name = arrivals.bundles
     runs: list[tuple[Run, list[RecordedUpdate]]] = []
     roster = Roster(team, {}, insecure=True)
     dropped, previous = 0, 0
@@ -166,16 +191,16 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
                     beacons = (*(beacons if isinstance(beacons, dict) else ()), *tags_in(run.settings))
                     roster = Roster(team, dict.fromkeys(run.robots), insecure=True, beacons=beacons)
                     runs.append((run, []))
+                    arrivals.begin(run)
                     thinner = Thinner()
                 case Kind.BUNDLE:
-                    bundles[number] = _decode(body, roster)
+                    names[number] = arrivals.add(body, roster)
                 case Kind.TICK:
                     numbers = msgspec.msgpack.decode(body, type=list[int])
-                    accepted = [bundles[n] for n in numbers if n in bundles]
+                    accepted = [by_name[names[n]] for n in numbers if n in names]
                     runs[-1][1].append(_update(now, accepted, thinner if THINNED in numbers else None))
         except (Rejected, msgspec.MsgspecError, IndexError) as error:
             raise LogError(path, None, f"entry {number} cannot be read: {error}") from error
-    by_name = {bundle.name: bundle for bundle in bundles.values()}
     end = Base(int(facts["epoch"], 16), previous)
     for record in pending if runs and base == end else ():
         if not isinstance(record, PendingBundle):
@@ -183,7 +208,8 @@ def _contents(path: Path, database: sqlite3.Connection) -> Contents:
             runs[-1][1].append(_update(record.now, accepted, thinner if record.is_thinned else None))
             continue
         try:
-            by_name.setdefault(record.entry.name, _decode(record.entry.data, roster))
+            if record.entry.name not in by_name:
+                arrivals.add(record.entry.data, roster)
         except Rejected as error:
             raise LogError(path, None, f"a pending entry cannot be read: {error}") from error
     recorded = tuple(RecordedRun(run, tuple(ticks)) for run, ticks in runs)
@@ -215,7 +241,3 @@ def _name_lost_files(path: Path) -> str:
 
 def _update(now: float, accepted: Iterable[Bundle], thinner: Thinner | None) -> RecordedUpdate:
     return RecordedUpdate(now, tuple(accepted if thinner is None else map(thinner.thin, accepted)), thinner is not None)
-
-
-def _decode(data: bytes, roster: Roster) -> Bundle:
-    return content(peek(unwrap_bundle(data, LARGEST_BUNDLE)[1], roster), roster)

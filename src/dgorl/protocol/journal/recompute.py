@@ -40,7 +40,7 @@ def recompute(
     Raises JournalError if bundles are missing, or with ``clock: estimated``, where the result depends on arrival times.
     Raises LogError if a journal cannot be read.
     """
-    if configuration.clock != "shared":
+    if configuration.clock == "estimated":
         raise JournalError("with `clock: estimated` replay the robot's own journal instead")
     robot = WORLD if robot in configuration.tags else robot
     localizer = Localizer(robot, split_corrections(configuration)[1])

@@ -41,7 +41,7 @@ def find_clear_links(log: Log, configuration: Configuration, paths: Paths) -> Cl
     The log's corrections must have been applied.
     """
     site_map = site_map_of(configuration)
-    if site_map is None or configuration.clock != "shared":
+    if site_map is None or configuration.clock == "estimated":
         return None
     ranges = [m for m in log.measurements if isinstance(m, Range)]
     stamps, rows = np.unique([m.stamp for m in ranges], return_inverse=True)
@@ -75,7 +75,7 @@ def list_world_paths(team_poses: Mapping[str, Mapping[float, TeamPose]]) -> Path
 
 def replay_clear_links(log: Log, configuration: Configuration) -> ClearLinks | None:
     """Return the result of :func:`find_clear_links` for the world poses of a replay, which only a site map needs."""
-    if configuration.site_map is None or configuration.clock != "shared" or not log.robots:
+    if configuration.site_map is None or configuration.clock == "estimated" or not log.robots:
         return None
     coarse = merge(configuration, {"period": _REPLAY_PERIOD_S}, "the search for clear links")
     try:

@@ -51,7 +51,7 @@ def check_initial_poses(log: Log, configuration: Configuration) -> Iterator[Find
 
     The check needs timestamps on one clock, so it skips journals and logs with ``clock: estimated``.
     """
-    if log.live is not None or configuration.clock != "shared":
+    if log.live is not None or configuration.clock == "estimated":
         return
     poses = {robot: start.pose for robot, start in log.starts.items()}
     first = {tuple(sorted(link.ends)): link for link in _first_ranges(log, configuration)}.values()

@@ -75,7 +75,7 @@ def check_journal(
         report = try_repairs(log, settings)
         yield from (*report.mistakes, *report.remarks, *(report.untested if log.robots else ()))
         yield from check_incidents(log, settings, with_stalls=not report.mistakes, with_obstacles=report.is_sound)
-        yield from check_anchors(*apply_corrections(log, settings)) if settings.clock == "shared" else ()
+        yield from check_anchors(*apply_corrections(log, settings)) if settings.clock != "estimated" else ()
     if not find_companion(path, MARK).is_file():
         what = f"{path}-mark is missing, so the agent cannot resume this journal and will start a new epoch"
         yield warning(AREA, what, "copy it along with the journal")

@@ -65,7 +65,7 @@ def check_log(log: Log) -> tuple[Finding, ...]:
 def check_log_quickly(log: Log, configuration: Configuration, links: ClearLinks | None = None) -> FitReport:
     """Make the checks that are quick. The ``remarks`` on ground truth need not explain a poor estimate."""
     corrected, remaining = apply_corrections(log, configuration)
-    odometry, is_shared = odometry_by_robot(corrected), remaining.clock == "shared"
+    odometry, is_shared = odometry_by_robot(corrected), remaining.clock != "estimated"
     clocks = check_clocks(_by_author(corrected), odometry) if is_shared and corrected.measurements else ()
     checked = (*clocks, *check_uncertainties(corrected, odometry, remaining))
     if unusable := tuple(finding for finding in checked if finding.level is Level.PROBLEM):
@@ -111,7 +111,7 @@ def _check_data(
             yield from _odometry(robot, steps, log.rows.get(robot, len(steps)), pauses, motion)
         elif robot not in configuration.tags:
             yield _missing_odometry(robot, log, [other for other in odometry if odometry[other]])
-    is_shared = configuration.clock == "shared"
+    is_shared = configuration.clock != "estimated"
     uncertainties = list(check_uncertainties(log, odometry, configuration))
     clocks = list(check_clocks(_by_author(log), odometry)) if is_shared else []
     bearings, truth, inverted = _check_against_odometry(log, odometry, configuration)
@@ -198,7 +198,7 @@ def _check_against_odometry(
     log: Log, odometry: Mapping[str, Sequence[Movement]], configuration: Configuration
 ) -> tuple[list[Finding], list[Finding], dict[Axis, list[str]]]:
     """Return the findings on bearings and ground truth, and the robots whose axes point against the latter."""
-    if configuration.clock != "shared":
+    if configuration.clock == "estimated":
         return [], [], {}
     scales = configuration.motion.linear_scale, configuration.motion.angular_scale
     bearings = [m for m in log.measurements if isinstance(m, Bearing)]

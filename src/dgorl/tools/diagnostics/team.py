@@ -11,6 +11,7 @@ from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.output.reasons import explain_stop
 from dgorl.findings import Finding, note, ok, problem, warning
 from dgorl.live.clocks.maps import ENTRY_SIGMA
+from dgorl.live.clocks.peer_clocks import TOLERANCE_S
 from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.observer import Observer, Seen
 from dgorl.live.telemetry.report import describe_lateness
@@ -315,7 +316,11 @@ def _lateness(heard: Heard, there: Collection[str]) -> Iterator[Finding]:
     """Report the robots that are on the network, but whose odometry has stopped or reaches all other robots late."""
     ahead = clocks_ahead(heard.team, heard.watch, heard.now)
     for robot in there:
-        if heard.team.configuration.clock == "shared" and robot in ahead and abs(ahead[robot][0]) > CLOCK_TOLERANCE_S:
+        if (
+            heard.team.configuration.clock != "estimated"
+            and robot in ahead
+            and abs(ahead[robot][0]) > CLOCK_TOLERANCE_S
+        ):
             continue  # The clock check reports this robot.
         ages, grown = [], []
         for other, seen in heard.watch.robots.items():
@@ -347,7 +352,14 @@ def _clocks(heard: Heard) -> Iterator[Finding]:
         off = {robot: value for robot, (value, _) in ahead.items() if abs(value) > CLOCK_TOLERANCE_S}
         for robot, value in off.items():
             what = f"{robot}: its clock is {value:+.3f} s off the team's median"
-            yield problem(CLOCKS, what, "synchronize the clocks (NTP, PTP), or set `clock: estimated` in team.yaml")
+            if heard.team.configuration.clock == "auto" and heard.team.configuration.distribution == "gossip":
+                yield note(CLOCKS, f"{what}; agents correct more than {TOLERANCE_S:g} s, and learn a smaller delay")
+            else:
+                yield problem(
+                    CLOCKS,
+                    what,
+                    "synchronize the clocks (NTP, PTP), or leave `clock` and `distribution` out of team.yaml",
+                )
         if not off:
             spread = max(abs(value) for value, _ in ahead.values())
             yield ok(CLOCKS, f"clocks agree within {spread:.3f} s, judging by message timestamps")

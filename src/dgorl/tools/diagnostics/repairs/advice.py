@@ -100,7 +100,7 @@ def try_repairs(
         setting = f"set `ranging.offset`, which is added to every range, to about {value:+g} m"
         advice = f"compare one range with a tape measure; then calibrate the antenna delay, or {setting}"
         remarks.append(warning(AREA, what, advice))
-    starts = log.starts if does_fit and log.live is None and configuration.clock == "shared" else {}
+    starts = log.starts if does_fit and log.live is None and configuration.clock != "estimated" else {}
     if wrong := find_wrong_starts(streams, search.change if is_proved else Change(), starts):
         what = f"the first minute of ranges contradicts the initial pose{'s' * (len(wrong) > 1)} of {', '.join(wrong)}"
         remarks.append(warning(AREA, what, "check the headings under `start` in team.yaml, or use `--initial unknown`"))
@@ -151,7 +151,7 @@ def _choose_repairs(
 def _streams_of(log: Log, configuration: Configuration) -> Streams:
     corrected, remaining = apply_corrections(log, configuration)
     rejected = [m for m in Corrector(configuration).apply_all(log.rejected_gyro) if isinstance(m, YawRate)]
-    measurements = corrected.measurements if remaining.clock == "shared" else on_one_clock(corrected)
+    measurements = corrected.measurements if remaining.clock != "estimated" else on_one_clock(corrected)
     return Streams(measurements, remaining, rejected)
 
 
