@@ -129,18 +129,18 @@ class Team:
 
     __reduce__ = _refuse_copy
 
-    def add(self, measurement: Measurement, clock: ClockKey | None = None, *, is_raw: bool = False) -> None:
+    def add(self, measurement: Measurement, clock: ClockKey | None = None, *, check_flag: bool = False) -> None:
         """Add a measurement of any robot. The order does not matter, and duplicates are ignored.
 
         ``clock`` names the clock of its timestamps. This class ignores it, because all its robots share one clock.
-        A measurement that ``is_raw`` passes the ``checks`` first. When they find a fault does depend on the order.
+        With ``check_flag``, it passes the ``checks`` first. When they find a fault does depend on the order.
         """
         if self._outdated is not None and isinstance(measurement, Fix) and measurement in self._outdated:
             return
         if isinstance(measurement, _POSES) and self._is_in_world(measurement):
             self.frame.add_world_pose(measurement.stamp, is_fix=isinstance(measurement, Fix))
         corrected = self._corrector.apply(measurement)
-        if is_raw and corrected is not None:
+        if check_flag and corrected is not None:
             corrected = self.checks.apply(corrected)
         if corrected is not None:
             self._arrivals.add(corrected)
@@ -509,7 +509,7 @@ class Localizer:
         If measurements keep arriving more than 10 s late, they take effect only every 5 s of ``now``.
         """
         expect(measurement, _MEASUREMENTS, "add takes one measurement at a time, as Range('r1', 'r2', 0.1, 4.2, 0.1)")
-        self.team.add(measurement, is_raw=True)
+        self.team.add(measurement, check_flag=True)
 
     def prepare(self, now: float) -> bool:
         """Do one part of the work that ``update(now)`` needs after a pause, and return whether more parts remain."""
