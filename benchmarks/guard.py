@@ -47,8 +47,11 @@ def measure_troubles(options: Options) -> str:
     impacts = [each.impact for each in outcomes if each.impact is not None]
     hard = sum(impact > HARMLESS_SPEED for impact in impacts)
     stuck = sum(each.least_travel_m < STUCK_M for each in outcomes)
-    header = "Runs", "With a contact up to 0.15 m/s", "With a harder one", "Hardest (m/s)", "With a stuck robot"
-    row = [str(len(seeds)), str(len(impacts) - hard), str(hard), number(max(impacts, default=0.0)), str(stuck)]
+    walls = [each.wall_impact for each in outcomes if each.wall_impact is not None]
+    contacts = "With a contact up to 0.15 m/s", "With a harder one", "Hardest (m/s)"
+    header = "Runs", *contacts, "With a contact at a wall", "Hardest there (m/s)", "With a stuck robot"
+    row = [str(len(seeds)), str(len(impacts) - hard), str(hard), number(max(impacts, default=0.0))]
+    row += [str(len(walls)), number(max(walls, default=0.0)), str(stuck)]
     return f"{table(header, [row])}\n\n{describe_seeds(seeds)}"
 
 

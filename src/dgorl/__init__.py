@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from dgorl import se2
+    from dgorl.body import Body
     from dgorl.cli.browser import watch
     from dgorl.configuration import (
         Bearings,
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from dgorl.drive_permit import Permit, StopReason
     from dgorl.errors import ConfigurationError, DgorlError, LogError, MeasurementError, MissingExtraError
     from dgorl.estimate import (
-        Body,
         ClockState,
         Edge,
         Estimate,
@@ -195,8 +195,8 @@ _MODULES = {
         *("ClockState", "Edge", "Estimate", "FormationEdge", "LearnedParameter", "Maneuver", "OptimizedGraph"),
         *("PeerEstimate", "PeerHypothesis", "LinkState", "ReasonCode", "Status", "TeamCalibration", "TeamFormation"),
         *("TeamFrameStatus", "TeamPose", "Witness", "WorldCandidate", "WorldStatus", "WorldVerdict", "FreshData"),
-        "Body",
     ),
+    "body": ("Body",),
     "drive_permit": ("Permit", "StopReason"),
     "guard.goals": ("Progress",),
     "guard.guard": ("Guard",),

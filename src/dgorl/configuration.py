@@ -11,6 +11,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Literal
 
+from dgorl.body import Body
 from dgorl.errors import ConfigurationError, LogError
 from dgorl.io.setting_types import Metres, coerced, describe_type, hints_of, of_type
 from dgorl.io.size_limits import CANDIDATES, TAGS
@@ -44,11 +45,13 @@ MAX_PRIOR = 1e50
 MAX_HEIGHT_SIGMA_M = 20.0
 """The largest prior σ of a height offset. The planar search cannot find robots whose levels differ by more."""
 _HEIGHT_SIGMA_RULE = f"give a standard deviation from 0 to {MAX_HEIGHT_SIGMA_M:g} meters, such as 1.5"
+LARGEST_BODY = {"radius": 5, "height": 20, "speed": 100, "turn_rate": 30, "deceleration": 30, "turning_radius": 100}
+"""A larger value under ``bodies`` is in a wrong unit."""
 FIX_SETTINGS = ("docks", "origin", "origin_yaw", "gnss_antennas")
 """The settings that turn the names of docks and GNSS coordinates into fixes."""
 INPUT_SETTINGS = ("detect_lifts", "heights_from_odometry")
 """The settings that only decide how a robot's sensors are read."""
-NAMED_SECTIONS = ("docks", "gnss_antennas", "antennas", "beacons", "devices", "odometry")
+NAMED_SECTIONS = ("docks", "gnss_antennas", "antennas", "beacons", "devices", "odometry", "bodies")
 """The settings that hold one entry for each name."""
 
 
@@ -300,7 +303,10 @@ class Maneuvers:
     turn_rate: float = 1.0
     """Largest turn rate of robots that are not tracked yet, in rad/s."""
     clearance: float = 0.6
-    """Distance that a maneuver keeps between the centers of two robots, in meters."""
+    """Distance that a maneuver keeps between the centers of two robots, in meters.
+
+    Unless supplied, it leaves at least 0.2 m between the largest robots under `bodies`.
+    """
     warning: float = 0.25
     """A formation is asked to weave from side to side once its uncertainty exceeds this fraction of the status limits.
     """
@@ -309,7 +315,7 @@ class Maneuvers:
     leader: str | None = None
     """The team's robot that a formation follows, and that never weaves. Null selects the first name alphabetically."""
     turning_radius: float | None = None
-    """Least turning radius of a maneuver, in meters. Null is 1 for `ackermann` robots and 0 for others."""
+    """Least turning radius of all robots, in meters. Null is 1 for `ackermann` robots and 0 for others."""
     radius: float = 3.0
     """The maneuvers that start a team keep each robot within this many meters of where it was switched on."""
 
@@ -395,6 +401,12 @@ class Configuration:
     """Whether the z of a robot's odometry is its height, unless it has others. It applies to files and ROS topics.
 
     Unless supplied, it is if it shows a flight.
+    """
+    bodies: Mapping[str, Mapping[str, float | bool]] = field(default_factory=lambda: MappingProxyType({}))
+    """The size and the limits of each robot or tag by name, with `default` for all robots.
+
+    The keys are radius, height and turning_radius in meters, speed in m/s, turn_rate in rad/s, deceleration in m/s²,
+    and whether it moves `sideways` or `climbs`. They override the limits under `motion` and `maneuvers`.
     """
     _: KW_ONLY
     supplied: InitVar[frozenset[str]] = frozenset()
@@ -674,7 +686,7 @@ def load(path: str | Path) -> Mapping[str, Any]:
 def load_members(path: Path | None) -> dict[str, Any]:
     """Return the sections of a YAML file that a log's reader needs, without removals. Raises ConfigurationError."""
     settings = {} if path is None else without_removals(load(path))
-    needed = "beacons", "odometry", "antennas", "priors", "devices", *INPUT_SETTINGS, *FIX_SETTINGS
+    needed = "beacons", "odometry", "antennas", "priors", "devices", "bodies", *INPUT_SETTINGS, *FIX_SETTINGS
     sections = {key: settings[key] for key in needed if settings.get(key) or settings.get(key) is False}
     merge(Configuration(), sections, str(path))
     return sections
@@ -730,8 +742,9 @@ def _convert(value: Any, hint: Any, name: str) -> Any:
                 f"`{name}.{robot}` is empty; for a tag, write the word `none`, in Python as a string"
             )
         return MappingProxyType({_named(k, name): _convert(v, DeclaredType, f"{name}.{k}") for k, v in types.items()})
-    if name == "devices" and isinstance(value, Mapping):
-        return MappingProxyType({_named(k, name): _device(v, f"{name}.{k}") for k, v in value.items()})
+    if name in ("devices", "bodies") and isinstance(value, Mapping):
+        read = _device if name == "devices" else _body
+        return MappingProxyType({_named(k, name): read(v, f"{name}.{k}") for k, v in value.items()})
     if name == "corrections":
         if not isinstance(value, list | tuple) or not all(isinstance(entry, Mapping) for entry in value):
             example = "[{robot: r2, sensors: [odometry], time_offset: -1.0}]"
@@ -759,6 +772,21 @@ def _device(value: Any, name: str) -> Mapping[str, float]:
         raise ConfigurationError(f"the scales in `{name}` must be positive, and so must its speed")
     if not 0 <= (sigma := found.get("height_offset_sigma", 0.0)) <= MAX_HEIGHT_SIGMA_M:
         raise ConfigurationError(f"`{name}.height_offset_sigma` is {sigma:g}; {_HEIGHT_SIGMA_RULE}")
+    return MappingProxyType(found)
+
+
+def _body(value: Any, name: str) -> Mapping[str, float | bool]:
+    if not isinstance(value, Mapping):
+        example = "`bodies: {default: {radius: 0.3}}`"
+        raise ConfigurationError(f"`{name}` must be a mapping, as in {example}, got {brief(repr(value))}")
+    found = {}
+    for key, given in value.items():
+        if key not in Body._fields:
+            raise ConfigurationError(f"unknown setting `{brief(f'{name}.{key}')}`{nearest(str(key), Body._fields)}")
+        found[key] = _convert(given, float if key in LARGEST_BODY else bool, f"{name}.{key}")
+        if key in LARGEST_BODY and not (0 < found[key] <= LARGEST_BODY[key] or (key, given) == ("turning_radius", 0)):
+            rule = f"give a positive value of at most {LARGEST_BODY[key]:g}, in meters, seconds and radians"
+            raise ConfigurationError(f"`{name}.{key}` is {found[key]:g}; {rule}")
     return MappingProxyType(found)
 
 

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from dgorl.body import Body
 from dgorl.drive_permit import Permit
 from dgorl.geometry.polar import Polar, check_against_ranges, to_polar
 from dgorl.io.written_form import Rules, define_form, write_plain
@@ -278,18 +279,13 @@ class FreshData(NamedTuple):
     """For each range, a number that is the same for the same two antennas."""
     repeats: bool = False
     """Whether recent ranges have arrived, but were all left out because they only repeat an earlier value."""
+    slant: float | None = None
+    """The shortest of its last three ranges in meters, with the height between the antennas. None without a height."""
 
     def aged(self, elapsed: float) -> FreshData:
         """Return the same data ``elapsed`` seconds later."""
         ranges = tuple((age + elapsed, distance) for age, distance in self.ranges)
-        return FreshData(ranges, self.lever_arm, self.twist, self.twist_age + elapsed, self.antennas, self.repeats)
-
-
-class Body(NamedTuple):
-    """The limits of a robot or a tag: its top ``speed`` in m/s, and its top ``turn_rate`` in rad/s."""
-
-    speed: float = 1.0
-    turn_rate: float = 2.0
+        return FreshData(ranges, self.lever_arm, self.twist, self.twist_age + elapsed, *self[4:])
 
 
 @dataclass(frozen=True)
@@ -557,7 +553,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     age: float = 0.0
     """The seconds that had passed since ``stamp`` when a ``Client`` returned this estimate."""
     bodies: Mapping[str, Body] = field(default_factory=dict, repr=False, compare=False)
-    """The limits of the team's members by name. The entry ``default`` applies to all others."""
+    """The size and the limits of the team's members by name. The entry ``default`` applies to all others."""
     walls: tuple[tuple[float, float], ...] = field(default=(), repr=False, compare=False)
     """The nearest point (x, y) of the site map's walls in each direction, in the world frame. It needs a world pose."""
     __eq__ = same

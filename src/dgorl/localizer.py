@@ -17,16 +17,18 @@ from typing import NoReturn, get_args
 
 import numpy as np
 
+from dgorl.body import Body
+from dgorl.body_settings import find_bodies
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
-from dgorl.estimate import Body, Estimate, FreshData, TeamFrameStatus, TeamPose
+from dgorl.estimate import Estimate, FreshData, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.dead_reckoning import DeadReckoning
 from dgorl.estimator.output.fresh_data import FreshDataReader
 from dgorl.estimator.output.heights import Heights, with_own_height
 from dgorl.estimator.output.lost_reference import Failovers
+from dgorl.estimator.output.nearby_walls import find_walls
 from dgorl.estimator.output.prediction import Predictor
 from dgorl.estimator.output.slow_odometry import Timestamps, find_estimate_time
-from dgorl.estimator.output.steering_aids import find_bodies, find_walls
 from dgorl.estimator.output.team_frame import TeamFrame, current_segment
 from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView

@@ -11,15 +11,15 @@
     team_frame: "" # team
     transform_tolerance: "" # seconds; two updates
     max_sigma: "" # meters; 0.7
-    robot_radius: "" # meters; 0.22
+    robot_radius: "" # meters; from `bodies`, or 0.22
     small_margin: slow
     harmless_speed: 0.15 # m/s
     speed_limit_topic: speed_limit
-    peer_radius: 0.3 # meters
+    peer_radius: "" # meters; from `bodies`, or 0.3
     guard: "" # the topic of the wanted commands
     guarded_topic: cmd_vel
     guard_stamped: false
-    deceleration: 1.0 # m/s²
+    deceleration: "" # m/s²; from `bodies`, or 1
     use_sim_time: false
     predict_rate: 0.0 # predicted poses per second
     sync: full

@@ -26,9 +26,9 @@ class PermitOptions:
     max_sigma: Meters = None
     """The largest standard deviation of the position at which the robot has a drive permit (default: 0.7)."""
     robot_radius: Meters = None
-    """The radius of this robot, for its margin to the walls and its distance to peers (default: 0.22)."""
-    peer_radius: Annotated[float, arg(metavar="METERS")] = 0.3
-    """The radius of a peer as an obstacle."""
+    """The radius of this robot, for its margin to the walls and its distance to peers (default: `bodies`, or 0.22)."""
+    peer_radius: Meters = None
+    """The radius of a peer as an obstacle (default: `bodies`, or 0.3)."""
     small_margin: Literal["slow", "stop", "ignore"] = "slow"
     """Whether a small margin to the walls of the site map limits the speed, revokes the drive permit, or neither."""
     harmless_speed: Annotated[float, arg(metavar="M/S")] = 0.15
@@ -42,7 +42,7 @@ def check_permit_options(options: PermitOptions) -> None:
     if options.robot_radius is not None and not 0 < options.robot_radius <= LARGEST_ROBOT_RADIUS_M:
         expected = f"more than 0 and at most {LARGEST_ROBOT_RADIUS_M:g} meters"
         raise ConfigurationError(f"--robot-radius must be {expected}, got {options.robot_radius:g}")
-    if not 0 <= options.peer_radius <= LARGEST_PEER_RADIUS_M:
+    if options.peer_radius is not None and not 0 <= options.peer_radius <= LARGEST_PEER_RADIUS_M:
         expected = f"from 0 to {LARGEST_PEER_RADIUS_M:g} meters"
         raise ConfigurationError(f"--peer-radius must be {expected}, got {options.peer_radius:g}")
     if not 0 < options.harmless_speed < inf:
@@ -55,9 +55,8 @@ def read_permit_settings(options: PermitOptions, configuration: Configuration, t
     from dgorl.permit.settings import PermitSettings  # Importing late keeps --help and usage errors fast.
 
     sigma = PermitSettings.max_sigma if options.max_sigma is None else options.max_sigma
-    radius = PermitSettings.robot_radius if options.robot_radius is None else options.robot_radius
     settings = PermitSettings(
-        configuration, sigma, radius, options.peer_radius, options.small_margin, options.harmless_speed
+        configuration, sigma, options.robot_radius, options.peer_radius, options.small_margin, options.harmless_speed
     )
     if options.small_margin == "stop" and not settings.has_margin:
         raise ConfigurationError(

@@ -1,11 +1,13 @@
 """The collision guard, which drives a robot by its estimates. It needs only NumPy.
 
-``lookout`` turns an estimate into a scene. Its ``surroundings`` make each peer an ``obstacles.Obstacle``, from its pose
-or else from its ``range_history`` and its ``particles``. The ``boundary`` is an obstacle too, and walls are ``points``.
-All of them limit the speed in each direction, with the measured ``response`` of the base.
+``lookout`` turns an estimate into a scene. The ``peer_list`` has a ``peer_record`` for each peer, with its
+``range_history`` and its last pose. The ``surroundings`` make each an ``obstacles.Obstacle``, by that pose if it is
+``located``, or else by ``particles``. ``heights`` say which of them the robot can pass over. The ``boundary`` is an
+obstacle too, and walls are ``points``. All of them limit the speed in each direction, with the measured ``response`` of
+the base.
 
-A route comes from ``goals``, or from the ``intent`` behind a command. The ``planner`` chooses a direction for it, the
-``driver`` makes that a command, and ``guard`` joins these steps.
+A route comes from ``goals``, or from the ``intent`` behind a command. The ``planner`` chooses one of the paths that the
+body has in ``gaits`` or ``arcs``, the ``driver`` makes that a command, and ``guard`` joins these steps.
 
 Planar vectors are complex numbers x + iy.
 """

@@ -1,4 +1,4 @@
-"""Turns a wish and the planner's direction into the command of a base."""
+"""Turns a wish and the planner's path into the command of a base."""
 
 from cmath import phase, rect
 from math import copysign, cos, inf
@@ -6,36 +6,39 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.guard.intent import Intent
+from dgorl.guard.arcs import Arcs, is_inside_turn
+from dgorl.guard.gaits import Gait, Lines, Route, find_planning_speed
+from dgorl.guard.intent import Carrot, Intent
 from dgorl.guard.intervention import Intervention
 from dgorl.guard.lookout import Scene
-from dgorl.guard.obstacles import AHEAD, ANGLES, BEHIND
-from dgorl.guard.planner import DETOURS, SLIDING, Gait, Planner, Route, find_gait, find_steered_gait
+from dgorl.guard.obstacles import AHEAD, ANGLES, BEHIND, index_of
+from dgorl.guard.planner import Planner
 from dgorl.guard.response import Response
 from dgorl.guard.tuning import TUNING
 from dgorl.se2 import Array
 
 _LONGEST_S = TUNING.patience_s + TUNING.largest_impatience / TUNING.impatience
-_UNLIMITED = np.full(len(ANGLES), inf)
+_UNLIMITED = np.full((1, len(ANGLES)), inf)
 
 
 class _Choice(NamedTuple):
-    """The index of one of the ``DETOURS``, the safe speeds along ``ANGLES``, and what is most in the way."""
+    """The index of a gait's path, and the safe speeds along ``ANGLES``. ``rows`` has those of each obstacle."""
 
-    detour: int
+    path: int
     limits: Array
-    culprit: int
+    rows: Array
 
 
 class Driver:
     """Drives one robot through its scenes. After each command, ``intervention`` says what has changed the wish."""
 
-    def __init__(self, contact: float) -> None:
+    def __init__(self) -> None:
         self.intervention: Intervention | None = None
         self.stalled_s = 0.0
         """For how long its surroundings have kept the robot from advancing, less the time since."""
-        self._planner = Planner(contact)
+        self._planner = Planner()
         self._intent = Intent()
+        self._carrot = Carrot()
         self._backed_m = 0.0
         self._blocked_s = 0.0
         """For how long hardly any direction has been open, less the time since."""
@@ -45,7 +48,8 @@ class Driver:
         sign = -1.0 if v < 0 else 1.0
         axis = rect(sign, response.find_pending_turn())
         heading = scene.heading * axis
-        route = self._intent.infer(abs(v), omega, heading, scene.elapsed_s, is_diverted=self._planner.is_diverted)
+        is_diverted = self._planner.is_diverted
+        route = self._intent.infer(abs(v), omega, heading, scene.elapsed_s, is_diverted=is_diverted)
         self.intervention = scene.why_slow
         speed = scene.top_speed
         if not scene.obstacles:
@@ -56,13 +60,20 @@ class Driver:
             return copysign(speed, v), float(omega)
         reversing = response.backward if sign > 0 else response.forward
         may_reverse = reversing.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
-        gait = find_steered_gait(route.course, scene.turn_rate, may_reverse=may_reverse)
-        choice = self._plan(scene, route, gait, axis)
+        gait: Gait
+        if radius := scene.body.turning_radius:
+            route = route._replace(goal=route.goal * max(2.5 * radius / abs(route.goal), 1.0))
+            gait = Arcs(route, radius, scene.turn_rate, may_reverse=may_reverse, is_diverted=False)
+        else:
+            gait = Lines.steered(route, scene.turn_rate, may_reverse=may_reverse)
+        choice = self._plan(scene, gait, axis)
         forward = min(speed, float(choice.limits[AHEAD]))
-        if choice.detour:
-            forward, omega = _enter(gait, choice, speed)
-        self._note(scene, choice, forward, is_slowed=forward < speed)
-        self._limit_backing(forward * scene.elapsed_s)
+        if choice.path:
+            forward, omega = gait.enter(choice.path, speed, choice.limits)
+        elif radius:
+            omega *= forward / speed
+        self._note(scene, gait, choice, forward, is_slowed=forward < speed)
+        self._limit_backing(scene, forward)
         return sign * forward, float(omega)
 
     def drive_to(self, scene: Scene, response: Response, goal: complex, speed: float) -> tuple[float, float]:
@@ -72,13 +83,23 @@ class Driver:
         if not speed:
             return 0.0, 0.0
         axis = rect(1.0, response.find_pending_turn())
-        route = Route(goal / axis, phase(goal / axis), max(speed, TUNING.slowest_detour))
-        may_reverse = response.backward.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
-        gait = find_gait(route.course, scene.turn_rate, may_reverse=may_reverse)
-        choice = self._plan(scene, route, gait, axis)
-        forward, omega = _enter(gait, choice, speed)
-        self._note(scene, choice, forward, is_slowed=choice.limits[AHEAD] < speed * cos(route.course))
-        self._limit_backing(forward * scene.elapsed_s)
+        goal = self._carrot.steady(goal, scene, is_diverted=self._planner.is_diverted)
+        route = Route(goal / axis, phase(goal / axis), find_planning_speed(speed))
+        can_reverse = response.backward.allows(scene.permitted_speed)
+        may_reverse = can_reverse and self.stalled_s > TUNING.stalled_s
+        gait: Gait
+        if radius := scene.body.turning_radius:
+            is_diverted = self._planner.is_diverted
+            is_near = abs(goal) < radius and goal.real < 0
+            may_reverse |= can_reverse and (is_near or is_inside_turn(goal, 1.2 * radius))
+            gait = Arcs(route, radius, scene.turn_rate, may_reverse=may_reverse, is_diverted=is_diverted)
+            gait.is_possible[0] &= not (is_near and can_reverse)
+        else:
+            gait = Lines.turning(route, scene.turn_rate, may_reverse=may_reverse)
+        choice = self._plan(scene, gait, axis)
+        forward, omega = gait.enter(choice.path, speed, choice.limits)
+        self._note(scene, gait, choice, forward, is_slowed=choice.limits[AHEAD] < speed * cos(gait.directions[0]))
+        self._limit_backing(scene, forward)
         return forward, omega
 
     def slide(self, scene: Scene, wanted: complex, distance: float | None = None) -> complex:
@@ -91,11 +112,11 @@ class Driver:
         if distance is None and not scene.obstacles:
             speed = self._brake(scene, axis)
         else:
-            route = Route(complex(distance or TUNING.inferred_goal_m), 0.0, max(speed, TUNING.slowest_detour))
-            choice = self._plan(scene, route, SLIDING, axis)
-            detour = float(DETOURS[choice.detour])
-            limit = float(choice.limits[round(detour / ANGLES[1])])
-            self._note(scene, choice, min(speed, limit) * cos(detour), is_slowed=limit < speed)
+            gait = Lines.sliding(Route(complex(distance or TUNING.inferred_goal_m), 0.0, find_planning_speed(speed)))
+            choice = self._plan(scene, gait, axis)
+            detour = float(gait.directions[choice.path])
+            limit = float(choice.limits[index_of(detour)])
+            self._note(scene, gait, choice, min(speed, limit) * cos(detour), is_slowed=limit < speed)
             if detour or limit < speed:
                 return axis * rect(min(speed, limit), detour)
         return wanted if speed == abs(wanted) else axis * speed
@@ -112,46 +133,38 @@ class Driver:
         self.intervention = scene.explain(int(limits.argmin()))
         return float(limits.min())
 
-    def _plan(self, scene: Scene, route: Route, gait: Gait, axis: complex) -> _Choice:
-        if not (scene.obstacles or scene.points):
+    def _plan(self, scene: Scene, gait: Gait, axis: complex) -> _Choice:
+        is_empty = not (scene.obstacles or scene.points)
+        if is_empty and gait.is_possible[0]:
             self._planner.reset()
-            return _Choice(0, _UNLIMITED, 0)
-        each_limit = scene.find_limits(axis, self._blocked_s)
-        limits = each_limit.min(axis=0)
-        is_blocked = np.count_nonzero(limits > TUNING.creep_speed / 2) < len(limits) // 6
-        self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=bool(is_blocked))
-        route = route._replace(speed=min(route.speed, TUNING.fastest_speed))
-        detour = self._planner.choose(route, gait, scene.obstacles, scene.points, limits, axis, scene.heading)
-        return _Choice(detour, limits, int(each_limit[:, round(route.course / ANGLES[1])].argmin()))
+            return _Choice(0, _UNLIMITED[0], _UNLIMITED)
+        rows = _UNLIMITED if is_empty else scene.find_limits(axis, self._blocked_s)
+        limits = rows.min(axis=0)
+        is_open = limits > TUNING.creep_speed / 2
+        if scene.body.turning_radius:
+            is_blocked = not is_open[AHEAD] and not (is_open[BEHIND] and gait.is_possible[-1])
+        else:
+            is_blocked = bool(np.count_nonzero(is_open) < len(limits) // 6)
+        self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=is_blocked)
+        return _Choice(self._planner.choose(gait, scene, limits, axis), limits, rows)
 
-    def _limit_backing(self, advance_m: float) -> None:
+    def _limit_backing(self, scene: Scene, forward: float) -> None:
         """End a stall after a short way back, because the robot does not see what is behind it."""
-        self._backed_m = max(self._backed_m - advance_m, 0.0)
-        if self._backed_m > TUNING.backing_m:
+        self._backed_m = max(self._backed_m - forward * scene.elapsed_s, 0.0)
+        if self._backed_m > max(TUNING.backing_m, scene.body.turning_radius):
             self._backed_m = 0.0
             self.stalled_s = 0.0
 
-    def _note(self, scene: Scene, choice: _Choice, advance: float, *, is_slowed: bool) -> None:
+    def _note(self, scene: Scene, gait: Gait, choice: _Choice, advance: float, *, is_slowed: bool) -> None:
         """Note why the robot does not follow its wish, and whether it still advances, by a speed in m/s."""
-        is_hindered = bool(choice.detour or is_slowed)
+        is_hindered = bool(choice.path or is_slowed) and choice.rows is not _UNLIMITED
         if is_hindered:
-            self.intervention = scene.explain(choice.culprit)
+            self.intervention = scene.explain(int(choice.rows[:, index_of(gait.directions[0])].argmin()))
         is_stalled = is_hindered and advance < TUNING.creep_speed
-        self.stalled_s = _count(
-            self.stalled_s, scene.elapsed_s, TUNING.patience_s + TUNING.stalled_s, goes_on=is_stalled
-        )
+        longest_s = TUNING.patience_s + TUNING.stalled_s
+        self.stalled_s = _count(self.stalled_s, scene.elapsed_s, longest_s, goes_on=is_stalled)
 
 
 def _count(seconds: float, elapsed_s: float, longest_s: float, *, goes_on: bool) -> float:
     """Return for how long a state has lasted, less the time since."""
     return min(seconds + elapsed_s, longest_s) if goes_on else max(seconds - elapsed_s, 0.0)
-
-
-def _enter(gait: Gait, choice: _Choice, speed: float) -> tuple[float, float]:
-    """Return the command with which a wheeled robot enters a detour."""
-    turn = float(gait.turns[choice.detour])
-    speed *= max(cos(turn), 0.0)
-    turn_rate = min(max(TUNING.turn_gain * turn, -gait.turn_rate), gait.turn_rate)
-    if gait.is_backward[choice.detour]:
-        return -min(speed, TUNING.backing_speed, float(choice.limits[BEHIND])), turn_rate
-    return min(speed, float(choice.limits[AHEAD])), turn_rate

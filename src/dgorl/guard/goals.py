@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 from dgorl.estimate import Estimate, Status
 from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.located import read_pose
 from dgorl.guard.lookout import Scene
 from dgorl.guard.obstacles import Obstacle
-from dgorl.guard.surroundings import find_ground_velocity
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -66,10 +66,24 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
     x, y, heading = peer.pose.tolist()
     lever = point * rect(1.0, heading) if point else 0j
     velocity = 0j
-    if peer.velocity is not None and point:
+    if peer.velocity is not None and point and (state := read_pose(peer, estimate.twist)) is not None:
         turn_rate = float(peer.velocity[2]) + estimate.twist[2]
-        velocity = find_ground_velocity(peer.velocity, complex(x, y), estimate) + 1j * turn_rate * lever
+        velocity = state.velocity + 1j * turn_rate * lever
     return Goal(complex(x, y) + lever, _find_sigma(peer.covariance), velocity)
+
+
+def locate_height(estimate: Estimate, z: float, frame: str | None) -> float | Intervention:
+    """Return by how many meters a height in a ``frame`` lies above the robot, or else which height is missing."""
+    if frame is None or frame == estimate.robot:
+        return z
+    if frame == WORLD or (frame == TEAM and frame not in estimate.peers):
+        if estimate.team_pose is not None and estimate.team_pose.z is not None:
+            return z - estimate.team_pose.z
+        return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a height in the {frame} frame")
+    peer = estimate.peers.get(frame)
+    if peer is None or peer.z is None or peer.age > TUNING.oldest_own_odometry_s:
+        return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a recent height of {frame}", frame)
+    return z + peer.z
 
 
 class Arrival:

@@ -11,10 +11,9 @@ from dgorl.errors import ConfigurationError, expect
 from dgorl.estimate import Estimate, Maneuver
 from dgorl.guard.boundary import Boundary
 from dgorl.guard.driver import Driver
-from dgorl.guard.goals import TEAM, Approach, Arrival, Goal, Progress, locate_goal
-from dgorl.guard.heights import find_climb_limit
+from dgorl.guard.goals import TEAM, Approach, Arrival, Goal, Progress, locate_goal, locate_height
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.lookout import Lookout, Scene, check_estimate
+from dgorl.guard.lookout import Lookout, Overrides, Scene, check_estimate
 from dgorl.guard.points import read_points
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
@@ -31,9 +30,10 @@ _STANDING = Maneuver(0.0, 0.0, 0.0)
 class Guard:
     """Drives one robot to its goals, or filters its commands, clear of its peers. Call it in every control cycle.
 
-    ``radius`` encloses the robot and ``peer_radius`` its largest peer, in meters. They are equal by default.
-    ``deceleration`` is what the robot's brakes always achieve, in m/s². ``boundary`` lists the corners (x, y) of a
-    polygon in the world frame that the robot must not leave. Invalid values raise ConfigurationError.
+    The size and the limits of the robots come from the setting ``bodies``, by way of the estimate. ``radius`` and
+    ``deceleration`` override those of this robot, in meters and m/s². Each peer has at least the ``peer_radius``.
+    ``boundary`` lists the corners (x, y) of a polygon in the world frame that the robot must not leave. Invalid values
+    raise ConfigurationError.
 
     The guard knows only peers with a radio, the site map and the points that it is given. It is no certified
     safety device.
@@ -41,15 +41,15 @@ class Guard:
 
     def __init__(
         self,
-        radius: float = 0.2,
-        deceleration: float = 1.0,
+        radius: float | None = None,
+        deceleration: float | None = None,
         *,
         peer_radius: float | None = None,
         boundary: Sequence[Sequence[float]] | None = None,
     ) -> None:
-        peer_radius = radius if peer_radius is None else peer_radius
-        for name, value in (("radius", radius), ("deceleration", deceleration), ("peer_radius", peer_radius)):
-            if not isinstance(value, Real) or not 0 < float(value) < inf:
+        overrides = Overrides(radius, deceleration, peer_radius)
+        for name, value in overrides._asdict().items():
+            if value is not None and (not isinstance(value, Real) or not 0 < float(value) < inf):
                 raise ConfigurationError(f"{name} must be a positive number, got {value!r}; write Guard({name}=0.5)")
         self.intervention: Intervention | None = None
         """Why the last command was changed, or None if it passed."""
@@ -57,11 +57,8 @@ class Guard:
         """Whether the last estimate allowed no motion at all, not even a turn or a climb."""
         self.progress = Progress.NO_POSE
         """How the robot fared at the last call of ``go_to`` or ``go_to_velocity``."""
-        self._radius = float(radius)
-        self._contact = float(radius + peer_radius)
-        outline = None if boundary is None else Boundary(boundary)
-        self._lookout = Lookout(self._radius, self._contact, float(deceleration), outline)
-        self._driver = Driver(self._contact)
+        self._lookout = Lookout(overrides, None if boundary is None else Boundary(boundary))
+        self._driver = Driver()
         self._arrival = Arrival()
 
     def go_to(
@@ -87,7 +84,7 @@ class Guard:
         else:
             v, omega = self._driver.steer(scene, self._lookout.response, wish.v, wish.omega)
         self._note_progress(wish)
-        return self._lookout.response.send(complex(v), omega, scene.permitted_speed).real, omega
+        return self._lookout.response.drive(v, omega, scene.permitted_speed, scene.body.turn_rate)
 
     def go_to_velocity(
         self,
@@ -132,21 +129,21 @@ class Guard:
             return 0.0, 0.0
         v, omega = self._driver.steer(scene, self._lookout.response, v, omega)
         self.intervention = self._driver.intervention
-        return self._lookout.response.send(complex(v), omega, scene.permitted_speed).real, omega
+        return self._lookout.response.drive(v, omega, scene.permitted_speed, scene.body.turn_rate)
 
     def filter_velocity(
         self, estimate: Estimate | None, vx: float, vy: float, *, points: ArrayLike = ()
     ) -> tuple[float, float]:
         """Return the safe velocity that is nearest to the wanted one, for a robot that can move sideways.
 
-        Both are in the robot's own frame, in m/s. A drone does not fly over a peer. It calls ``filter_climb`` next.
+        Both are in the robot's own frame, in m/s. A drone calls ``filter_climb`` next.
         """
         _expect_numbers(vx=vx, vy=vy)
         wanted = complex(vx, vy)
         scene = self._assess(estimate, abs(wanted), points, None if isfinite(wanted) else _INVALID)
         if scene is None:
             return 0.0, 0.0
-        velocity = self._lookout.response.send(self._driver.slide(scene, wanted), 0.0, scene.permitted_speed)
+        velocity = self._lookout.response.send(self._driver.slide(scene, wanted), None, scene.permitted_speed)
         self.intervention = self._driver.intervention
         return velocity.real, velocity.imag
 
@@ -157,20 +154,38 @@ class Guard:
         """
         if estimate is None or self.must_stop or not isfinite(vz):
             return 0.0
-        brakes = self._lookout.find_brakes(estimate)
-        for name, peer in estimate.peers.items():
-            aside_m = self._lookout.surroundings.find_least_distance(name)
-            if (limit := find_climb_limit(peer, aside_m, copysign(1.0, vz), self._contact, brakes)) < abs(vz):
-                vz = copysign(limit, vz)
-                side = "below" if copysign(1.0, vz) < 0 else "above"
-                self.intervention = Intervention(InterventionCause.PEER, f"{name} may be right {side}", name)
+        allowed, name = self._lookout.limit_climb(estimate, vz)
+        if name is not None:
+            side = "below" if vz < 0 else "above"
+            self.intervention = Intervention(InterventionCause.PEER, f"{name} may be right {side}", name)
+        return allowed
+
+    def climb_to(self, estimate: Estimate | None, z: float, speed: float, *, frame: str | None = None) -> float:
+        """Return the safe vertical speed in m/s that leads to the height ``z`` in a ``frame``, at up to ``speed``.
+
+        Call it after ``go_to_velocity``, with the same estimate. ``progress`` then covers the height too.
+        """
+        _expect_numbers(z=z, speed=speed)
+        if estimate is None or self.must_stop:
+            return 0.0
+        rise = locate_height(estimate, z, frame) if isfinite(z) and 0 <= speed < inf else _INVALID_GOAL
+        if isinstance(rise, Intervention):
+            self.intervention = rise
+            self.progress = Progress.BLOCKED if rise is _INVALID_GOAL else Progress.NO_POSE
+            return 0.0
+        if abs(rise) < TUNING.arrival_m / 2:
+            return 0.0
+        # The height of a prediction is that of its update, so the robot closes in no faster than updates come.
+        vz = self.filter_climb(estimate, copysign(min(speed, abs(rise) / TUNING.predicted_s), rise))
+        if self.progress is Progress.ARRIVED and abs(rise) > 2 * TUNING.arrival_m:
+            self.progress = Progress.DRIVING if abs(vz) > TUNING.creep_speed / 2 else Progress.BLOCKED
         return vz
 
     def _assess(
         self, estimate: Estimate | None, speed: float, points: ArrayLike, fault: Intervention | None
     ) -> Scene | None:
         """Return what an estimate allows, or None if the robot must stop. So it must if its wish has a ``fault``."""
-        given = read_points(points, self._radius)
+        given = read_points(points)
         found = _NO_ESTIMATE if estimate is None else self._lookout.assess(estimate, 0.0 if fault else speed, given)
         if isinstance(found, Scene) and fault is None:
             self.must_stop = False

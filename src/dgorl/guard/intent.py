@@ -3,7 +3,8 @@
 from cmath import phase, rect
 from math import acos, copysign, exp
 
-from dgorl.guard.planner import Route
+from dgorl.guard.gaits import Route, find_planning_speed
+from dgorl.guard.lookout import Scene
 from dgorl.guard.tuning import TUNING
 
 
@@ -29,6 +30,32 @@ class Intent:
             course = copysign(max(abs(course), acos(speed / self._cruise)), omega)
         wanted = rect(1.0, course) * heading
         lag = phase(self._direction / wanted)
-        self._direction = wanted * rect(1.0, kept * lag) if is_diverted and abs(lag) < TUNING.new_goal_rad else wanted
+        if not is_diverted:
+            kept = exp(-elapsed_s / TUNING.rejoining_s)
+        self._direction = wanted * rect(1.0, kept * lag) if abs(lag) < TUNING.new_goal_rad else wanted
         goal = TUNING.inferred_goal_m * self._direction / heading
-        return Route(goal, course, max(self._cruise, TUNING.slowest_detour))
+        return Route(goal, course, find_planning_speed(self._cruise))
+
+
+class Carrot:
+    """A goal that runs ahead of the robot on a line swings back to that line during a detour, which would undo it.
+
+    So the turns of the goal's own making are held back, and fade slowly. A goal that stays in place is not changed.
+    """
+
+    def __init__(self) -> None:
+        self._place: complex | None = None
+        """The last goal, along the axes of the odometry."""
+        self._lag = 0.0
+
+    def steady(self, goal: complex, scene: Scene, *, is_diverted: bool) -> complex:
+        """Return the point to head for, given a goal in the robot's frame."""
+        offset = goal * scene.heading
+        before = offset if self._place is None else self._place - scene.position
+        self._place = scene.position + offset
+        self._lag *= exp(-scene.elapsed_s / (TUNING.intent_memory_s if is_diverted else TUNING.rejoining_s))
+        if abs(before - offset) > TUNING.backing_m or abs(goal) < TUNING.backing_m:  # It is a new goal, or a near one.
+            self._lag = 0.0
+        elif is_diverted:
+            self._lag += phase(before / offset)
+        return goal * rect(1.0, self._lag)

@@ -1,20 +1,23 @@
 """Turns each estimate into what it allows: a stop, or the things around the robot and the speeds among them."""
 
 import time
-from math import inf, isfinite
+from math import copysign, inf, isfinite
 from typing import NamedTuple
 
 import numpy as np
 
+from dgorl.body import USUAL_RADIUS_M, Body, look_up
 from dgorl.drive_permit import Permit, StopReason
 from dgorl.errors import expect
 from dgorl.estimate import Estimate
 from dgorl.guard.boundary import Boundary
+from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.obstacles import Brakes, Obstacle, find_speed_limits
+from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits
+from dgorl.guard.peer_list import Caution
 from dgorl.guard.points import Points, find_walls
 from dgorl.guard.response import Response
-from dgorl.guard.surroundings import Caution, Surroundings, body_of
+from dgorl.guard.surroundings import Surroundings
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -39,13 +42,17 @@ class Scene(NamedTuple):
     top_speed: float
     """That speed, or less among peers that may be anywhere."""
     why_slow: Intervention | None
-    turn_rate: float
-    """The highest one of a detour, in rad/s."""
+    body: Body
     position: complex
     heading: complex
     """The robot's, along the axes of its odometry. The heading is a unit vector."""
     elapsed_s: float
     """The time since the last scene."""
+
+    @property
+    def turn_rate(self) -> float:
+        """The highest one of a detour, in rad/s."""
+        return min(TUNING.turn_rate, self.body.turn_rate)
 
     def find_limits(self, axis: complex, blocked_s: float) -> Array:
         """Return the speeds (K, D) that the obstacles and then the points allow along ``ANGLES`` from an ``axis``."""
@@ -62,41 +69,62 @@ class Scene(NamedTuple):
         return (self.obstacles[row] if row < count else self.points[row - count].find_nearest()).explain()
 
 
-class Lookout:
-    """Follows the estimates of one robot, whose center is ``contact`` meters from that of a peer that it touches."""
+class Overrides(NamedTuple):
+    """The guard's arguments, in meters and m/s². Where they are None, the bodies of the estimates apply."""
 
-    def __init__(self, radius: float, contact: float, deceleration: float, boundary: Boundary | None) -> None:
-        self.surroundings = Surroundings(contact)
-        self.response = Response(deceleration)
-        self._radius = radius
-        self._contact = contact
-        self._deceleration = deceleration
+    radius: float | None
+    deceleration: float | None
+    peer_radius: float | None
+
+    def find_radius(self, estimate: Estimate) -> float:
+        """Return the robot's radius."""
+        return self.radius or look_up(estimate.bodies, estimate.robot).radius or USUAL_RADIUS_M
+
+    def find_deceleration(self, estimate: Estimate) -> float:
+        """Return what the robot's brakes achieve."""
+        return self.deceleration or look_up(estimate.bodies, estimate.robot).deceleration
+
+    def find_contact(self, estimate: Estimate, peer: str) -> float:
+        """Return the distance at which the robot touches a peer. One of unknown size is as large as the robot."""
+        own = self.find_radius(estimate)
+        return own + (max(self.peer_radius or 0.0, look_up(estimate.bodies, peer).radius or 0.0) or own)
+
+
+class Lookout:
+    """Follows the estimates of one robot."""
+
+    def __init__(self, overrides: Overrides, boundary: Boundary | None) -> None:
+        self.surroundings = Surroundings(overrides.find_contact)
+        self.response = Response()
+        self._overrides = overrides
         self._boundary = boundary
         self._had_walls = False
         self._robot: str | None = None
         self._stamp = -inf
         self._first_seen_at = 0.0
 
-    def assess(self, estimate: Estimate, speed: float, given: Points | None) -> Scene | Intervention:
-        """Take the next estimate. Return what it allows a robot that wants a speed in m/s, or why that must stop."""
+    def assess(self, estimate: Estimate, speed: float, given: Vectors) -> Scene | Intervention:
+        """Take the next estimate and the user's points. Return what they allow at a speed in m/s, or why to stop."""
         self._check(estimate)
         elapsed_s, age = self._advance(estimate)
         if not isfinite(estimate.stamp + sum(estimate.twist)):
             return _explain_age(inf)
-        self.response.take(estimate, elapsed_s)
+        radius = self._overrides.find_radius(estimate)
+        self.response.take(estimate, elapsed_s, self._overrides.find_deceleration(estimate))
         brakes = self.find_brakes(estimate)
-        obstacles = self.surroundings.observe(estimate, brakes.distance(min(speed, TUNING.fastest_speed)))
+        twist = self.response.find_twist(estimate)
+        obstacles = self.surroundings.observe(estimate, twist, brakes, min(speed, TUNING.fastest_speed), radius)
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
-            self.surroundings = Surroundings(self._contact)
+            self.surroundings = Surroundings(self._overrides.find_contact)
         if (stop := self._find_stop(estimate, age, permit)) is not None:
             return stop
-        points, cautions = self._find_walls(estimate)
+        points, cautions = self._find_walls(estimate, radius)
         points += self.surroundings.regions
-        if given is not None:
-            points.append(given)
+        if len(given):
+            points.append(Points(InterventionCause.POINT, given, radius + TUNING.pose_margin_m))
         if self._boundary is not None and estimate.team_pose is not None:
-            obstacles += self._boundary.find_obstacles(estimate.team_pose, self._radius)
+            obstacles += self._boundary.find_obstacles(estimate.team_pose, radius)
         why_slow = None
         if permit is not None and permit.speed_limit is not None and permit.speed_limit < speed:
             speed = permit.speed_limit
@@ -106,17 +134,29 @@ class Lookout:
             if (limit := max(brakes.speed(room), TUNING.harmless_speed)) < top_speed:
                 top_speed = limit
                 why_slow = why
-        turn_rate = min(TUNING.turn_rate, body_of(estimate, estimate.robot).turn_rate)
+        body = look_up(estimate.bodies, estimate.robot)
         delay_s = self.response.latency.excess_s
-        pose = self.surroundings.trail.position, self.surroundings.trail.heading
-        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, turn_rate, *pose, elapsed_s)
+        trail = self.surroundings.peers.trail
+        pose = trail.position, trail.heading
+        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, *pose, elapsed_s)
+
+    def limit_climb(self, estimate: Estimate, vz: float) -> tuple[float, str | None]:
+        """Return the safe part of a vertical speed in m/s, and the peer that limits it."""
+        brakes = self.find_brakes(estimate)
+        radius = self._overrides.find_radius(estimate)
+        records = self.surroundings.peers.records
+        limits = {
+            name: find_climb_limit(each, estimate, copysign(1.0, vz), brakes, radius) for name, each in records.items()
+        }
+        name = min(limits, key=limits.__getitem__, default=None)
+        return (vz, None) if name is None or limits[name] >= abs(vz) else (copysign(limits[name], vz), name)
 
     def find_brakes(self, estimate: Estimate) -> Brakes:
         """Return how the robot stops. Its reaction includes the age of what it knows about its own motion."""
         own = estimate.fresh.get(estimate.robot)
         odometry_age = 0.0 if own is None else max(own.twist_age - TUNING.cycle_s, 0.0)
         reaction_s = TUNING.reaction_s + self.response.latency.excess_s + estimate.age + odometry_age
-        return Brakes(self._deceleration, reaction_s)
+        return Brakes(self._overrides.find_deceleration(estimate), reaction_s)
 
     def _check(self, estimate: Estimate) -> None:
         check_estimate(estimate)
@@ -130,8 +170,8 @@ class Lookout:
         if step_s == 0:
             return 0.0, max(estimate.age, time.monotonic() - self._first_seen_at)
         if step_s < -TUNING.oldest_estimate_s:  # The clock was set back, or a simulation restarted.
-            self.surroundings = Surroundings(self._contact)
-            self.response = Response(self._deceleration)
+            self.surroundings = Surroundings(self._overrides.find_contact)
+            self.response = Response()
         self._stamp = estimate.stamp
         self._first_seen_at = time.monotonic()
         return min(step_s, TUNING.oldest_estimate_s) if step_s > 0 else 0.0, estimate.age
@@ -148,7 +188,7 @@ class Lookout:
             return _NO_WORLD_POSE
         return None
 
-    def _find_walls(self, estimate: Estimate) -> tuple[list[Points], list[Caution]]:
+    def _find_walls(self, estimate: Estimate, radius: float) -> tuple[list[Points], list[Caution]]:
         """Return the mapped walls nearby. A robot that has lost its world pose among them may be near one."""
         self._had_walls |= bool(estimate.walls)
         if not self._had_walls:
@@ -156,7 +196,7 @@ class Lookout:
         own = estimate.team_pose
         if own is None or own.frame != WORLD:
             return [], [Caution(0.0, _LOST_AMONG_WALLS)]
-        return [find_walls(estimate, own, self._radius)] if estimate.walls else [], []
+        return [find_walls(estimate, own, radius)] if estimate.walls else [], []
 
 
 def check_estimate(estimate: Estimate) -> None:

@@ -111,6 +111,11 @@ class Brakes(NamedTuple):
         return np.sqrt(lag * lag + 2 * self.deceleration * rooms) - lag
 
 
+def index_of(directions: Array | float) -> NDArray[np.intp]:
+    """Return the indices of those ``ANGLES`` that are nearest to some directions in radians."""
+    return np.rint(np.multiply(directions, len(ANGLES) / tau)).astype(np.intp) % len(ANGLES)
+
+
 def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: complex, blocked_s: float) -> Array:
     """Return the speed (K, D) in m/s that each obstacle allows along ``ANGLES`` from the unit vector ``forward``.
 
@@ -125,8 +130,11 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
         depth = each.radius - each.distance
         allowed = brakes.speed(-depth - brakes.distance(each.approach))
         retreat = min(max(TUNING.retreat_gain * depth, 0.0), TUNING.largest_retreat)
-        creep = 0.0 if each.cause in (InterventionCause.PEER, InterventionCause.BOUNDARY) else TUNING.creep_speed
-        creep_cosine = TUNING.creep_cosine + impatience - retreat * abs(direction)
+        creep_cosine = TUNING.creep_cosine + impatience - TUNING.creep_retreat * retreat * abs(direction)
+        creep = TUNING.creep_speed
+        if each.cause in (InterventionCause.PEER, InterventionCause.BOUNDARY):  # A car may have to drive along it.
+            creep = TUNING.creep_speed if impatience else 0.0
+            creep_cosine = min(impatience - retreat, 0.0)
         moments = direction.real, direction.imag, axis.real, axis.imag
         rows.append(
             (*moments, allowed + _TINY, retreat, creep, creep_cosine, each.top_speed * max(brakes.deceleration, 1.0))

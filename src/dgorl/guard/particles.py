@@ -100,6 +100,8 @@ class _Row:
     elapsed_s: float = 0.0
     travel_m: float = 0.0
     """The time and the travel of both robots since their last renewal."""
+    turn_rad: float = 0.0
+    """The robot's net turn since then."""
 
 
 class Particles:
@@ -148,8 +150,10 @@ class Particles:
         chosen = order[np.minimum(self._weights[index][order].cumsum().searchsorted(SHARES), _N - 1)]
         return self._positions[index][chosen], self._headings[index][chosen] * self._rows[index].twist
 
-    def step(self, evidence: Sequence[Evidence], motion: complex, elapsed_s: float) -> list[Summary]:
-        """Follow the robot's ``motion`` in meters and the evidence of each peer, and return where these are."""
+    def step(self, evidence: Sequence[Evidence], motion: complex, turn_rad: float, elapsed_s: float) -> list[Summary]:
+        """Follow the robot's ``motion`` in meters, its turn and each peer's evidence. Return where these are."""
+        for row in self._rows:
+            row.turn_rad += turn_rad
         inputs = [self._prepare(index, each, abs(motion), elapsed_s) for index, each in enumerate(evidence)]
         table = np.array(inputs).T[:, :, None]
         twists, turns, own_motions = table[:3]
@@ -162,9 +166,10 @@ class Particles:
         radii = np.abs(measured) + 1e-9
         rays = measured * (1.0 / radii)
         errors = distances - radii
+        misfits = np.minimum(errors, TUNING.long_tolerance * errors)
         likelihoods = 1.0 / (
-            1.0 + precisions * errors * errors
-        )  # Its square is Student's t, with 3 degrees of freedom.
+            1.0 + precisions * misfits * misfits
+        )  # Its square is Student's t with 3 degrees of freedom.
         weights = self._weights * likelihoods * likelihoods
         self._weights = weights = weights / weights.sum(axis=1, keepdims=True)
         radii += gains * np.minimum(errors, TUNING.largest_growth_m)
@@ -232,6 +237,12 @@ class Particles:
         headings = self._headings[index].take(chosen)
         spread = sqrt(row.travel_m)
         positions += (TUNING.silent_drift if is_silent else TUNING.position_drift) * spread * noise.planar[self._draw()]
+        if is_silent:  # An error of the robot's heading swings the peer around it, and no range corrects that.
+            errors = noise.planar[:_N]  # Each particle keeps its own errors of the turn scale and of the curvature.
+            swing = (
+                TUNING.turn_scale_sigma * row.turn_rad * errors.real + TUNING.veer_sigma * row.travel_m * errors.imag
+            )
+            positions *= np.exp(1j * swing)
         if row.has_odometry or not is_silent:
             turn = TUNING.heading_drift * spread if row.has_odometry else TUNING.wander * sqrt(row.elapsed_s)
             headings *= np.exp(1j * turn * noise.normal[self._draw()])
@@ -250,6 +261,7 @@ class Particles:
         self._weights[index] = 1.0 / _N
         row.elapsed_s = 0.0
         row.travel_m = 0.0
+        row.turn_rad = 0.0
 
     def _start(self, name: str, positions: Vectors, headings: Vectors, row: _Row) -> None:
         self.drop(name)

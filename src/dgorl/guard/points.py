@@ -58,19 +58,17 @@ def find_walls(estimate: Estimate, own: TeamPose, radius: float) -> Points:
     return Points(InterventionCause.WALL, positions, radius + TUNING.wall_gap_m, doubts)
 
 
-def read_points(points: ArrayLike, radius: float) -> Points | None:
-    """Return the finite ones of the user's points (N, 2), if any. Raises ValueError for another shape."""
+def read_points(points: ArrayLike) -> Vectors:
+    """Return the finite ones of the user's points (N, 2). Raises ValueError for another shape."""
     values = np.asarray(points, float)
     if values.size == 0:
-        return None
+        return np.empty(0, complex)
     if values.ndim != 2 or values.shape[1] != 2:
         raise ValueError(
             f"points must be rows (x, y) in the robot's frame, as [(1.2, 0.3)]; got the shape {values.shape}"
         )
     values = values[np.isfinite(values).all(axis=1)]  # A lidar reports a beam without an echo as infinite.
-    if not len(values):
-        return None
-    return Points(InterventionCause.POINT, values[:, 0] + 1j * values[:, 1], radius + TUNING.pose_margin_m)
+    return values[:, 0] + 1j * values[:, 1]
 
 
 def _find_free_distances(seen: Vectors, radius: float | Array, half_width: float | Array) -> Array:

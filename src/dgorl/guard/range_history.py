@@ -28,7 +28,7 @@ class RangeHistory:
         """In meters."""
         self._last: deque[float] = deque(maxlen=3)
         self._excess = 0.0
-        self._travel_m = 0.0
+        self.travel_m = 0.0
         self._lag_m = 0.0
         """The travel of both robots since the newest range, and between the last two."""
         self._lowest = -inf
@@ -38,12 +38,12 @@ class RangeHistory:
     @property
     def present_distance(self) -> float:
         """The distance in meters if half of the travel since the newest range has led closer."""
-        return max(self.distance - self._travel_m / 2, 0.0)
+        return max(self.distance - self.travel_m / 2, 0.0)
 
     def move(self, travel_m: float, elapsed_s: float) -> None:
         """Note that the two robots have together traveled this far."""
         travel_m += TUNING.unexplained_speed * elapsed_s
-        self._travel_m += travel_m
+        self.travel_m += travel_m
         self._lowest -= travel_m
         self._highest += travel_m
         self._excess *= exp(-elapsed_s / TUNING.excess_s)
@@ -70,8 +70,8 @@ class RangeHistory:
         # The median lags, so a shorter range counts at once, as far as the motion explains it.
         lowest = min(median, self._lowest - self._lag_m)
         newest = max(self._last[-1], lowest)
-        self._lag_m = self._travel_m
-        self._travel_m = 0.0
+        self._lag_m = self.travel_m
+        self.travel_m = 0.0
         surplus = max(median - noise - self._highest, 0.0)
         deficit = max(self._lowest - median - noise, 0.0)
         self._excess = min(max(self._excess + surplus - deficit, 0.0), TUNING.largest_excess_m)

@@ -6,24 +6,26 @@ from math import exp, inf
 import numpy as np
 
 from dgorl.estimate import Estimate
+from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
 
 _DELAYS = np.arange(21) / 10
 """The delays in seconds that are compared."""
 _STANDING = 0.02
 """A slower base stands, in m/s."""
+_HALF_TRACK_M = 0.15
+"""A turn on the spot is measured as the speed of a wheel at this distance from the center."""
 
 
 class Latency:
     """Compares the odometry with that of bases which follow the commands after each of several delays.
 
-    Velocities are complex numbers in the robot's frame, and the base changes them by ``acceleration`` in m/s².
+    Velocities are complex numbers in the robot's frame.
     """
 
-    def __init__(self, acceleration: float) -> None:
+    def __init__(self) -> None:
         self.seconds = TUNING.assumed_latency_s
         """The longest delay that fits the odometry so far."""
-        self._acceleration = acceleration
         self._stamps = [-inf]
         self._commands = [0j]
         self._turn_rates = [0.0]
@@ -60,8 +62,12 @@ class Latency:
         """Return the command that was valid at a time of the last few seconds."""
         return self._commands[bisect_right(self._stamps, stamp) - 1]
 
-    def take_odometry(self, stamp: float, velocity: complex) -> None:
-        """Take the velocity that the odometry has measured until ``stamp`` seconds."""
+    def turn_rate_at(self, stamp: float) -> float:
+        """Return the turn rate of that command."""
+        return self._turn_rates[bisect_right(self._stamps, stamp) - 1]
+
+    def take_odometry(self, stamp: float, velocity: complex, acceleration: float) -> None:
+        """Take the velocity that the odometry has measured until ``stamp`` seconds, of a base with so many m/s²."""
         before = self._measured_at
         if before is not None and stamp <= before + 1e-3:
             return
@@ -72,7 +78,7 @@ class Latency:
         elapsed_s = stamp - before
         indices = np.searchsorted(self._stamps, stamp - elapsed_s / 2 - _DELAYS, "right") - 1
         change = np.array(self._commands)[indices] - self._velocities
-        change *= np.minimum(self._acceleration * elapsed_s / (np.abs(change) + 1e-9), 1.0)
+        change *= np.minimum(acceleration * elapsed_s / (np.abs(change) + 1e-9), 1.0)
         errors = np.abs(self._velocities + change / 2 - velocity) ** 2
         self._velocities += change
         # A base that stands may be blocked, and a steady one fits every delay.
@@ -125,17 +131,20 @@ class DeadBand:
 
 
 class Response:
-    """What the guard has measured of one base, which changes its speed by ``acceleration`` in m/s²."""
+    """What the guard has measured of one base."""
 
-    def __init__(self, acceleration: float) -> None:
-        self.latency = Latency(acceleration)
+    def __init__(self) -> None:
+        self.latency = Latency()
         self.forward = DeadBand()
         self.backward = DeadBand()
+        self._spin = DeadBand()
+        """That of a turn on the spot, as the speed of a wheel."""
+        self._knows_turns = False
         self._now = -inf
         self._elapsed_s = 0.0
 
-    def take(self, estimate: Estimate, elapsed_s: float) -> None:
-        """Compare the odometry in the robot's next estimate with the commands so far."""
+    def take(self, estimate: Estimate, elapsed_s: float, acceleration: float) -> None:
+        """Compare the odometry in the next estimate with the commands so far, for a base with so many m/s²."""
         self._now = estimate.stamp + estimate.age
         self._elapsed_s = elapsed_s
         own = estimate.fresh.get(estimate.robot)
@@ -143,21 +152,48 @@ class Response:
             return
         velocity = complex(*own.twist[:2])
         stamp = estimate.stamp - own.twist_age
-        self.latency.take_odometry(stamp, velocity)
+        self.latency.take_odometry(stamp, velocity, acceleration)
         commanded = self.latency.command_at(stamp - self.latency.seconds)
         along = commanded.real if not commanded.imag else abs(commanded)
         self.forward.take(self._now, elapsed_s, along, abs(velocity))
         self.backward.take(self._now, elapsed_s, -along, abs(velocity))
+        spin = 0.0 if commanded else self.latency.turn_rate_at(stamp - self.latency.seconds)
+        self._spin.take(self._now, elapsed_s, abs(spin) * _HALF_TRACK_M, abs(own.twist[2]) * _HALF_TRACK_M)
+
+    def find_twist(self, estimate: Estimate) -> Twist:
+        """Return the robot's present twist: that of its estimate, or that of its commands if its odometry is late."""
+        own = estimate.fresh.get(estimate.robot)
+        if own is None or own.twist is None or own.twist_age <= TUNING.late_odometry_s:
+            return estimate.twist
+        sent_at = estimate.stamp - self.latency.seconds - TUNING.cycle_s
+        velocity = self.latency.command_at(sent_at)
+        return (
+            velocity.real,
+            velocity.imag,
+            self.latency.turn_rate_at(sent_at) if self._knows_turns else estimate.twist[2],
+        )
 
     def find_pending_turn(self) -> float:
         """Return the angle by which the base will still turn before the next command takes effect."""
         return self.latency.find_pending_turn(self._now)
 
-    def send(self, velocity: complex, turn_rate: float, fastest: float) -> complex:
-        """Note a command, and return the velocity up to ``fastest`` in m/s with which the wheels will follow it."""
+    def drive(self, v: float, omega: float, fastest: float, fastest_turn: float) -> tuple[float, float]:
+        """Note the command of a wheeled robot, and return the one within these limits that its wheels will follow."""
+        if not v:
+            wheel = abs(omega) * _HALF_TRACK_M
+            if (followed := self._spin.overcome(wheel, fastest_turn * _HALF_TRACK_M, self._elapsed_s)) != wheel:
+                omega *= followed / wheel
+        return self.send(complex(v), omega, fastest).real, omega
+
+    def send(self, velocity: complex, turn_rate: float | None, fastest: float) -> complex:
+        """Note a command, and return the velocity up to ``fastest`` in m/s with which the wheels will follow it.
+
+        The turn rate is None if it does not pass through the guard.
+        """
+        self._knows_turns = turn_rate is not None
         band = self.backward if velocity.real < 0 and not velocity.imag else self.forward
         speed = abs(velocity)
         if (followed := band.overcome(speed, fastest, self._elapsed_s)) != speed:
             velocity *= followed / speed
-        self.latency.note_command(self._now, velocity, turn_rate)
+        self.latency.note_command(self._now, velocity, turn_rate or 0.0)
         return velocity

@@ -15,6 +15,8 @@ class GuardTuning:
     """So does older odometry of the robot itself. The slowest that the estimator supports has 1 Hz."""
     cycle_s: float = 0.1
     """Data of this age is as new as a control cycle can have it."""
+    late_odometry_s: float = 0.35
+    """With older odometry, the commands say more about the robot's present motion."""
     reaction_s: float = 0.3
     """The least time from a measurement until the wheels respond, for an estimate without any age."""
     harmless_speed: float = HARMLESS_SPEED
@@ -88,6 +90,8 @@ class GuardTuning:
     """The same in meters per √s."""
     largest_growth_m: float = 0.12
     """A longer range counts as only this much too long, because reflections lengthen ranges."""
+    long_tolerance: float = 0.7
+    """For the same reason, it weighs against a particle with only this share of its error."""
     lost_m: float = 0.45
     lost_after_s: float = 1.5
     """The particles restart if the ranges are this much shorter at once, or this much longer for this long."""
@@ -98,6 +102,11 @@ class GuardTuning:
 
     Those of a silent peer are not weighted, so they get only the ``silent_drift``.
     """
+    turn_scale_sigma: float = 0.03
+    veer_sigma: float = 0.015
+    """The robot's own heading errs by this share of its turns, and by this many radians per meter."""
+    ring_drift: float = 0.05
+    """A silent peer's region widens by this share of the robot's travel, and at most by ``forgotten_sigma_m``."""
     fresh_share: float = 0.08
     """This share of the particles gets a random bearing per meter of travel, in case all others are wrong."""
     peer_speed: float = 0.7
@@ -120,7 +129,11 @@ class GuardTuning:
     range_margin_m: float = 0.42
     """The gap to a peer that is known by its ranges alone. It covers their unknown offset and their slow errors."""
     calibrated_margin_m: float = 0.3
-    """The same for a peer that has been located before, so that the offset is known."""
+    """That to a located peer need not exceed this where its ranges agree with its pose."""
+    height_sigmas: float = 3.0
+    """A robot passes over a peer only if that is lower by this many σ."""
+    bearing_tail: float = 1.25
+    """The last bearing of a peer that falls silent counts with this multiple of its σ, because nothing corrects it."""
     silent_margin_m: float = 0.08
     silent_sigmas: float = 2.3
     """The gap to a silent peer, and how many σ of its distance are added."""
@@ -133,6 +146,8 @@ class GuardTuning:
     """A standing robot learns no bearing, so it may creep at this speed in m/s near an unlocated peer."""
     creep_cosine: float = 0.1
     """It may not creep in a direction whose expected cosine to the peer is larger."""
+    creep_retreat: float = 2.5
+    """Within the margin, a creep must lead this many times as steeply away, because its bearing is rough."""
     patience_s: float = 3.0
     impatience: float = 0.05
     largest_impatience: float = 0.4
@@ -148,12 +163,14 @@ class GuardTuning:
 
     horizon_s: float = 4.0
     """The planner looks this far ahead."""
+    replanning_s: float = 0.25
+    """It keeps its direction for this long. The speed limits apply in every cycle."""
     predicted_s: float = 1.5
     """A peer keeps its velocity for about this long."""
     slowest_detour: float = 0.3
     """A slower robot looks as far ahead as one with this speed in m/s."""
     detour_gap_m: float = 0.15
-    silent_gap_m: float = 0.4
+    silent_gap_m: float = 0.45
     """A path leaves at least this gap to each sample of a peer, and this one to that of a silent peer."""
     forgiven_m: float = 0.1
     """A path that intrudes this far is worth a quarter of a free one."""
@@ -181,9 +198,11 @@ class GuardTuning:
     """It reverses only after it has stalled for this long, and such a path is worth this much less."""
     inferred_goal_m: float = 2.5
     """The goal of a controller is taken to lie this far along its course."""
-    intent_memory_s: float = 6.0
+    intent_memory_s: float = 10.0
     new_goal_rad: float = 2.5
     """Its speed and direction from before a detour fade with this time constant, unless it turns this far away."""
+    rejoining_s: float = 2.0
+    """The time constant once the detour has ended."""
     arrival_m: float = 0.1
     """A robot stops within half of this from its goal, and sets off again beyond all of it and the goal's σ."""
     futile_s: float = 5.0

@@ -260,7 +260,7 @@ class _Reader(YamlFile):
         for name in corrected_names(configuration):
             if name not in members:
                 raise self.error("corrections", f"`corrections` names an unknown robot `{name}`{nearest(name, robots)}")
-        for section in ("antennas", "odometry", "gnss_antennas"):
+        for section in ("antennas", "odometry", "gnss_antennas", "bodies"):
             for name in getattr(configuration, section):
                 if name not in (*members, "default"):
                     what = f"`{section}` names an unknown robot `{name}`{nearest(name, robots)}"

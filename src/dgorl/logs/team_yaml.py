@@ -23,7 +23,7 @@ FORMAT_VERSION = 6
 
 SECTIONS = (
     *("antennas", "beacons", *dict.fromkeys(kind.section for kind in KINDS)),
-    *("motion", "odometry", "devices", "corrections", "reference"),
+    *("motion", "odometry", "bodies", "devices", "corrections", "reference"),
     *FIX_SETTINGS,
     "site_map",
 )
@@ -78,6 +78,7 @@ class TeamYaml:
             ("antennas", self.configuration.get("antennas", {}), {*members, "default"}),
             ("gnss_antennas", self.configuration.get("gnss_antennas", {}), {*robots, "default"}),
             ("odometry", self.configuration.get("odometry", {}), {*robots, *tags, "default"}),
+            ("bodies", self.configuration.get("bodies", {}), {*robots, *tags, "default"}),
         )
         if (reference := self.configuration.get("reference")) is not None and reference not in robots:
             what = f"`reference` names an unknown robot {quoted(reference)}; the robots are {brief(', '.join(robots))}"

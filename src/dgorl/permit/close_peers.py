@@ -2,15 +2,16 @@
 
 A range has no direction, and a standing robot learns none. So the robot stands only for a while, and then creeps.
 A peer whose pose fits the range, and is only too rough for so short a distance, is among the robot's obstacles. The
-robot creeps past it without a stop.
+robot creeps past it without a stop. It also creeps where a peer may be that fell silent before it had a pose.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from math import hypot, inf, pi
 
-from dgorl.estimate import PeerEstimate, ReasonCode, Status
-from dgorl.measurements import WORLD
+from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
+from dgorl.guard.obstacles import Brakes
+from dgorl.guard.peer_list import PeerList
+from dgorl.guard.peer_record import PeerRecord
 from dgorl.permit.settings import PermitSettings
 
 
@@ -21,7 +22,7 @@ class ClosePeerTuning:
     gap_m: float = 0.1
     """This much is to be left between the two bodies."""
     range_delay_s: float = 0.35
-    """The bounds on a distance rest on several ranges, so their middle is about this old."""
+    """The distance of a peer rests on several ranges, so it is about this old."""
     acceleration: float = 1.0
     """A base starts and brakes with about this many m/s²."""
     first_stop_s: float = 4.0
@@ -43,10 +44,10 @@ _TUNING = ClosePeerTuning()
 
 @dataclass
 class _Encounter:
-    """The time for which one peer is close. It began at a ``speed`` in m/s, and at most ``farthest_m`` away."""
+    """The time for which one peer is close. It began at a ``speed`` in m/s, and at a distance in meters."""
 
     speed: float
-    farthest_m: float
+    distance_m: float
     seen_at: float
     stands_until: float = -inf
     stops: int = 0
@@ -57,57 +58,68 @@ class ClosePeers:
 
     def __init__(self, settings: PermitSettings) -> None:
         self._settings = settings
-        self._ignored = {WORLD, *settings.configuration.beacons}
+        self._peers = PeerList(settings.find_contact)
         self._encounters: dict[str, _Encounter] = {}
+        self._unplaced: set[str] = set()
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The peers that are close, so that the robot may at most creep."""
-        return tuple(sorted(self._encounters))
+        """The peers that may be close, so that the robot may at most creep."""
+        return tuple(sorted({*self._encounters, *self._unplaced}))
+
+    def forget_places(self) -> None:
+        """Forget where the peers were, because the robot is carried. Any thread may call this."""
+        self._peers = PeerList(self._settings.find_contact)
 
     def demand_stop(self, now: float) -> bool:
         """Return whether the robot must stand at ``now`` seconds."""
         return any(now < each.stands_until for each in self._encounters.values())
 
-    def take(self, now: float, peers: Mapping[str, PeerEstimate], speed: float) -> None:
-        """Take the peers of an estimate at ``now`` seconds, and the robot's own speed in m/s."""
+    def take(self, now: float, estimate: Estimate) -> None:
+        """Take the estimate of an update at ``now`` seconds."""
+        peers = self._peers
+        peers.take(estimate)
         recent = self._encounters.items()
         self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
-        for name, peer in peers.items():
-            if name not in self._ignored and peer.range_bounds is not None and not _is_explained(peer):
-                self._take_range(name, peer, peer.range_bounds, now, speed)
+        period = self._settings.configuration.period
+        # The robot may set off at any time.
+        speed = max(hypot(*estimate.twist[:2]), _TUNING.acceleration * period, self._settings.harmless_speed)
+        self._unplaced = set()
+        for name, record in peers.records.items():
+            peer = estimate.peers.get(name)
+            if peer is None or name in self._settings.configuration.beacons or _is_explained(peer):
+                continue
+            if not record.evidence.is_silent:
+                self._take_range(record, peer, _Encounter(speed, record.ranges.distance, now), estimate)
+            elif record.sighting is None:  # Otherwise it is among the robot's obstacles.
+                ring = peers.find_ring(record, peer, record.contact)
+                if ring is not None and ring.room < self._find_stopping_distance(speed):
+                    self._unplaced.add(name)
 
-    def _take_range(self, name: str, peer: PeerEstimate, bounds: tuple[float, float], now: float, speed: float) -> None:
-        harmless_speed = self._settings.harmless_speed
-        _, farthest_m = bounds
-        starting_speed = _TUNING.acceleration * self._settings.configuration.period  # It may set off at any time.
-        first = _Encounter(max(speed, starting_speed, harmless_speed), farthest_m, now)
-        encounter = self._encounters.get(name, first)
-        if not self._is_within_reach(bounds, encounter.speed):
+    def _take_range(self, record: PeerRecord, peer: PeerEstimate, first: _Encounter, estimate: Estimate) -> None:
+        now = first.seen_at
+        room = record.ranges.distance - record.late_m - record.contact - _TUNING.gap_m
+        encounter = self._encounters.get(record.name, first)
+        if room >= self._find_stopping_distance(encounter.speed):
             return
-        self._encounters[name] = encounter
+        self._encounters[record.name] = encounter
         encounter.seen_at = now
         if encounter.stops == 0:
             if not _has_rough_pose(peer, is_arriving=encounter is first):
                 encounter.stops = 1
                 encounter.stands_until = now + _TUNING.first_stop_s
             return
-        is_creeping = now >= encounter.stands_until and speed > _TUNING.least_speed
-        has_approached = farthest_m < encounter.farthest_m - _TUNING.approach_m
-        is_about_to_touch = has_approached and self._is_within_reach(bounds, harmless_speed)
+        is_creeping = now >= encounter.stands_until and hypot(*estimate.twist[:2]) > _TUNING.least_speed
+        has_approached = record.ranges.distance < encounter.distance_m - _TUNING.approach_m
+        is_about_to_touch = has_approached and room < self._find_stopping_distance(self._settings.harmless_speed)
         if is_creeping and is_about_to_touch and encounter.stops == 1:
             encounter.stops = 2
             encounter.stands_until = now + _TUNING.last_stop_s
 
-    def _is_within_reach(self, bounds: tuple[float, float], speed: float) -> bool:
-        """Return whether a robot at this speed in m/s must brake now for a peer straight ahead."""
-        settings = self._settings
-        reaction_m = speed * (settings.configuration.period + _TUNING.range_delay_s)
-        braking_m = speed**2 / (2 * _TUNING.acceleration)
-        reach_m = settings.robot_radius + settings.peer_radius + _TUNING.gap_m + reaction_m + braking_m
-        nearest_m, farthest_m = bounds
-        # The lower bound is cut off at zero, which moves the middle outward.
-        return nearest_m <= 0 or (nearest_m + farthest_m) / 2 < reach_m
+    def _find_stopping_distance(self, speed: float) -> float:
+        """Return how far a robot at this speed in m/s drives if only the next update stops it."""
+        reaction_s = self._settings.configuration.period + _TUNING.range_delay_s
+        return Brakes(_TUNING.acceleration, reaction_s).distance(speed)
 
 
 def _is_explained(peer: PeerEstimate) -> bool:
@@ -127,6 +139,6 @@ def _has_rough_pose(peer: PeerEstimate, *, is_arriving: bool) -> bool:
 
 def _fits_ranges(peer: PeerEstimate) -> bool:
     """Return whether a peer has a pose that is no farther away than its ranges allow. A wall only lengthens those."""
-    if peer.pose is None or peer.range_bounds is None:
+    if peer.pose is None:
         return False
-    return hypot(peer.pose[0], peer.pose[1]) <= peer.range_bounds[1]
+    return peer.range_bounds is None or hypot(peer.pose[0], peer.pose[1]) <= peer.range_bounds[1]

@@ -55,7 +55,7 @@ class PermitIssuer:
         self._settings = settings
         self._slow_speed = min(settings.harmless_speed, settings.top_speed_of(robot))
         site_map = site_map_of(settings.configuration)
-        self._walls = None if site_map is None else MarginWatch(Margins(site_map, settings.robot_radius))
+        self._walls = None if site_map is None else MarginWatch(Margins(site_map, settings.radius_of(robot)))
         self._close_peers = ClosePeers(settings)
         self._verdict = self._without_pose(WorldStatus.NO_POSE)
         self._has_world_frame = True
@@ -86,7 +86,7 @@ class PermitIssuer:
         # Without odometry, the estimate only predicts the old trajectory.
         if verdict.pose is not None and estimate.team_frame_status is not TeamFrameStatus.OWN_ODOMETRY_LATE:
             self._located_at = estimate.stamp
-        self._close_peers.take(updated_at, estimate.peers, hypot(*estimate.twist[:2]))
+        self._close_peers.take(updated_at, estimate)
 
     def note_correction(self, correction: Array, now: float, delay_s: float) -> None:
         """Note a change (3,) of the robot's pose, which reaches its controller only after a delay."""
@@ -97,6 +97,7 @@ class PermitIssuer:
         """Note that the robot was picked up, or else put down, before an estimate shows that."""
         self._moved_at = now
         self._is_carried = is_carried
+        self._close_peers.forget_places()
 
     def issue(self, now: float, pose: Array | None, covariance: Array | None) -> Permit:
         """Return the permit for the world pose (3,) by which the robot steers, and its covariance (3, 3), if any."""

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
+from dgorl.body import look_up
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import Estimate, same
 from dgorl.runtime.pickles import restorable
@@ -18,7 +19,10 @@ from dgorl.simulation.rehearsal import Rehearsal
 from dgorl.simulation.saving import save_simulated
 
 Controller = Callable[[Estimate], Sequence[float]]
-"""A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given."""
+"""A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given.
+
+If that robot's body moves sideways, it may also return (vx, vy, omega).
+"""
 
 
 @restorable
@@ -34,7 +38,7 @@ class LoopStep:
     stamp: float
     truth: Mapping[str, Array]
     estimates: Mapping[str, Estimate]
-    commands: Mapping[str, tuple[float, float]]
+    commands: Mapping[str, tuple[float, ...]]
     is_update: bool
     contacts: int = 0
     """How often a robot has touched another one, a person or a wall so far. Robots pass through each other."""
@@ -79,7 +83,7 @@ class ClosedLoop(World):
     def _steer(self, rehearsal: Rehearsal, controllers: Mapping[str, Controller], seconds: float) -> Iterator[LoopStep]:
         computers = Computers(self)
         robots = rehearsal.robots
-        answers: dict[str, tuple[float, float]] = {}
+        answers: dict[str, tuple[float, ...]] = {}
         for k in count(1):
             before, now = (k - 1) / self.rate, k / self.rate
             if now > seconds:
@@ -89,12 +93,15 @@ class ClosedLoop(World):
             yield LoopStep(now, robots.truth, estimates, answers, computers.is_update, robots.contacts, robots.touching)
 
 
-def ask(controller: Controller, estimate: Estimate) -> tuple[float, float]:
+def ask(controller: Controller, estimate: Estimate) -> tuple[float, ...]:
     """Return a controller's command. Raises ValueError unless it is a finite (v, omega)."""
     answer = controller(estimate)
-    if np.shape(answer) != (2,) or not all(map(isfinite, answer)):
+    is_sideways = np.shape(answer) == (3,)
+    is_possible = look_up(estimate.bodies, estimate.robot).sideways if is_sideways else np.shape(answer) == (2,)
+    if not is_possible or not all(map(isfinite, answer)):
+        remedy = f"; for (vx, vy, omega), set `bodies.{estimate.robot}.sideways`" if is_sideways else ""
         raise ValueError(
             f"the controller must return a finite (v, omega), but returned {answer!r} "
-            f"for {estimate.robot} at {estimate.stamp:g} s"
+            f"for {estimate.robot} at {estimate.stamp:g} s{remedy}"
         )
-    return float(answer[0]), float(answer[1])
+    return tuple(map(float, answer))

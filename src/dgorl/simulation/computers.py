@@ -19,13 +19,13 @@ class Computers:
         self.is_update = False
         """Whether the latest estimates are new, and not predicted."""
         self._world = world
-        configuration = world.declare_people()
+        configuration = world.declare_members()
         names = sorted(world.starts)
         shared = None if any(isinstance(each, Outage) for each in world.troubles) else Team(configuration)
         self._localizers = {name: Localizer(name, team=shared or Team(configuration), robots=names) for name in names}
         self._receivers = list(self._localizers.values())[: 1 if shared else None]
         self._withheld: list[Measurement] = []
-        permits = PermitSettings(configuration, robot_radius=world.radius, peer_radius=world.radius)
+        permits = PermitSettings(configuration)
         self._issuers = {name: PermitIssuer(name, permits) for name in names}
         self._steps_per_update = max(round(configuration.period * world.rate), 1)
         self._steps = 0

@@ -30,7 +30,9 @@ class SimulatedSensors:
         scenario = models.scenario
         names = sorted(world.starts)
         random = np.random.default_rng(world.seed)
-        self._odometry = {name: OdometrySensor(name, world.odometry_type, 1.0 / world.rate, random) for name in names}
+        self._odometry = {
+            name: OdometrySensor(name, world.odometry_of(name), 1.0 / world.rate, random) for name in names
+        }
         self._gyros = {name: Gyro(scenario, name) for name in names if scenario.gyro}
         self._fixes = {name: IndoorFixes(scenario, name, np.array(world.starts[name])) for name in names}
         self._body_random = scenario.generator("bodies")

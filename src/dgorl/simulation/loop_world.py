@@ -8,13 +8,15 @@ from typing import get_args
 
 import numpy as np
 
-from dgorl.configuration import Configuration, MeasuredOdometry, merge, roles_of
+from dgorl.body_settings import body_of
+from dgorl.configuration import LARGEST_BODY, Configuration, MeasuredOdometry, merge, roles_of
 from dgorl.errors import ConfigurationError, expect_members
 from dgorl.io import size_limits
 from dgorl.occupancy.clearance import Clearance
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.simulation.floors.files import read_floor
 from dgorl.simulation.floors.walls import WallKind, Walls
+from dgorl.simulation.odometry import ERRORS
 from dgorl.simulation.people import Person
 from dgorl.simulation.radios import RadioModel
 from dgorl.simulation.scenario import Scenario
@@ -28,7 +30,7 @@ class World:
     starts: Mapping[str, Sequence[float]]
     """The true initial pose (x, y, theta) of each robot, by name."""
     configuration: Configuration = field(default_factory=Configuration)
-    """The estimator's settings. Its `period` separates updates, and its speeds and turning radius limit commands.
+    """The estimator's settings. Its `period` separates updates, and its `bodies` limit the commands.
 
     Each of its `antennas` measures ranges, also to its surveyed `beacons`.
     """
@@ -50,7 +52,7 @@ class World:
     people: Mapping[str, Person] = field(default_factory=dict)
     """The people who wear a tag, by name. The estimator is told that these names are tags."""
     radius: float = 0.2
-    """Of each robot and person, in meters. Contacts are counted with it."""
+    """Of each robot and person that has none under ``bodies``, in meters. Contacts are counted with it."""
     wheels: Wheels | None = None
     """The limits of the robots' drives. Without them, only ``response_time`` delays a command."""
     gyros: bool = False
@@ -85,6 +87,7 @@ class World:
             "response_time must be at least 0": 0 <= self.response_time < inf,
             "execution_noise must be at least 0": 0 <= self.execution_noise < inf,
             "radius must be positive": 0 < self.radius < inf,
+            f"radius must be at most {LARGEST_BODY['radius']} meters": self.radius <= LARGEST_BODY["radius"],
             "wheels must be a Wheels, as Wheels(acceleration=1.0)": isinstance(self.wheels, Wheels | None),
             "walls must be light or heavy": self.walls in get_args(WallKind),
             "ideal_radios must be True or False": isinstance(self.ideal_radios, bool | np.bool_),
@@ -104,6 +107,21 @@ class World:
         """Return the settings of the estimators, in which the people are tags."""
         types = dict.fromkeys(self.people, "none")
         return merge(self.configuration, {"odometry": types}, "people") if types else self.configuration
+
+    def declare_members(self) -> Configuration:
+        """Return those settings with the radius of each robot and person."""
+        given = self.declare_people()
+        unstated = [name for name in ("default", *self.people) if body_of(given, name).radius is None]
+        return (
+            merge(given, {"bodies": {name: {"radius": self.radius} for name in unstated}}, "radius")
+            if unstated
+            else given
+        )
+
+    def odometry_of(self, robot: str) -> MeasuredOdometry:
+        """Return the error model of a robot's odometry. A body that moves sideways needs one that measures that."""
+        is_blind = body_of(self.configuration, robot).sideways and not ERRORS[self.odometry_type].lateral_noise
+        return "omnidirectional" if is_blind else self.odometry_type
 
     def find_begun[T: Trouble](self, kind: type[T], now: float) -> list[T]:
         """Return the troubles of one kind that have begun by ``now`` seconds."""
@@ -139,7 +157,7 @@ def load_models(world: World) -> Models:
     site_map = read_floor(world.floor)
     clearance = Clearance(site_map)
     for name, start in world.starts.items():
-        if clearance.at(start[:2]) < world.radius:
+        if clearance.at(start[:2]) < (body_of(world.configuration, name).radius or world.radius):
             what = f"{name} starts in a wall or outside the map; move it to free space"
             raise ConfigurationError(f"{world.floor}: {what}")
     return Models(scenario, radio, site_map, clearance, Walls(site_map, world.walls, scenario.generator("walls")))

@@ -8,7 +8,8 @@ import pytest
 
 import dgorl
 from dgorl import Odometry, Range, ReasonCode, Status
-from dgorl.live.ros2.lost_peers import LostPeers
+from dgorl.guard.peer_list import PeerList
+from dgorl.live.ros2.obstacles import place_peers
 from dgorl.live.telemetry.snapshot import position_sigma
 from dgorl.live.transport.faults import Faults, Partition
 from dgorl.measurements import known_at
@@ -83,7 +84,9 @@ def test_the_team_frame_is_lost_only_by_the_absent_robot():
 
 def test_a_dead_reckoned_pose_is_no_obstacle():
     estimates, _ = replayed("unknown")
-    obstacles = LostPeers().obstacles(AWAY, (0.0, 0.0, 0.0), estimates[AWAY]["r1"].peers)
+    known = PeerList(lambda *_: 0.5)
+    known.take(estimates[AWAY]["r1"])
+    obstacles = [peer for _, peer in place_peers(known, estimates[AWAY]["r1"].peers)]
     assert [peer.status for peer in obstacles] == [Status.TRACKED]
 
 

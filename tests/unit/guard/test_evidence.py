@@ -63,9 +63,9 @@ def test_a_link_that_repeats_itself_is_told_from_one_that_has_ended():
 
 @pytest.mark.parametrize("delay_steps", [0, 3, 6, 10, 15])
 def test_the_latency_is_measured(delay_steps):
-    response, base = Response(1.0), Base(delay_steps=delay_steps)
+    response, base = Response(), Base(delay_steps=delay_steps)
     for k in range(200):
-        response.take(base.estimate(), STEP_S)
+        response.take(base.estimate(), STEP_S, 1.0)
         base.step(response.send(complex(0.2 + 0.4 * (k // 25 % 2)), 0.0, 0.6))
     assert response.latency.seconds == pytest.approx(delay_steps * STEP_S, abs=0.15)
 
@@ -137,3 +137,28 @@ def test_a_robot_does_not_back_far_from_a_peer_that_it_wants_to_reach():
         backed = backed - STEP_S * base.velocity.real if base.velocity.real < 0 else 0.0
         assert backed < 0.8
     assert 2.4 < abs(base.position - 2.7) < 4.0
+
+
+def test_a_base_that_ignores_slow_turns_on_the_spot_still_turns():
+    guard, base = Guard(), Base()
+    for _ in range(100):
+        v, omega = guard.filter(base.estimate(), 0.0, 1.0)
+        base.step(v, omega if abs(omega) > 1.2 else 0.0)
+    assert 7.0 < base.heading < 10.5
+
+
+def test_late_odometry_does_not_turn_the_place_of_a_silent_peer():
+    """The estimate keeps the last turn rate for as long as no odometry arrives, although the robot has stopped."""
+    guard, base = Guard(), Base()
+    for _ in range(20):
+        guard.filter(base.estimate({"r2": base.track(2 + 0j)}), 0.0, 0.0)
+        base.step(0.0)
+    for k in range(4, 44):
+        late = {"r1": FreshData(twist=(0.0, 0.0, 0.8), twist_age=0.1 * k)}
+        guard.filter(replace(base.estimate({"r2": NO_DATA_ESTIMATE}, late), twist=(0.0, 0.0, 0.8)), 0.0, 0.0)
+        base.step(0.0)
+    closest = inf
+    for _ in range(150):
+        steer(guard, base, base.estimate({"r2": NO_DATA_ESTIMATE}), 4 + 0j)
+        closest = min(closest, abs(base.position - 2))
+    assert closest > 0.4

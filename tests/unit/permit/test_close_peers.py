@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from dgorl import Configuration, Status
+from dgorl import Configuration, FreshData, Status
 from dgorl.configuration import Motion
 from dgorl.drive_permit import Permit, StopReason
 from dgorl.estimate import ReasonCode, WorldStatus
@@ -17,6 +17,7 @@ from dgorl.permit.settings import PermitSettings
 PERIOD = 0.5
 NOISE_M = 0.7
 USABLE = SimpleNamespace(status=WorldStatus.USABLE, pose=(), objections=(), reason="", resolve_by="")
+PEER = {"age": 0.0, "measurement_age": None, "reason_code": ReasonCode.NONE}
 DEFAULTS = PermitSettings()
 
 
@@ -25,17 +26,21 @@ class Robot:
 
     def __init__(self, settings: PermitSettings = DEFAULTS) -> None:
         self.now = 100.0
+        self.has_ranges = True
         self._issuer = PermitIssuer("r1", settings)
 
     def update(self, distance: float, speed: float, believed: float | None = None, **changes) -> Permit:
         self.now += PERIOD
         bounds = max(distance - NOISE_M, 0.0), distance + NOISE_M
-        peer = SimpleNamespace(status=Status.ISOLATED, pose=None, range_bounds=bounds)
+        peer = SimpleNamespace(status=Status.ISOLATED, pose=None, covariance=None, range_bounds=bounds, **PEER)
         if believed is not None:
-            peer = SimpleNamespace(status=Status.TRACKED, pose=(believed, 0.0, 0.0), range_bounds=bounds)
+            vars(peer).update(status=Status.TRACKED, pose=(believed, 0.0, 0.0))
         vars(peer).update(changes)
-        values = {"peers": {"r2": peer}, "twist": (speed, 0.0, 0.0), "world_verdict": USABLE}
-        self._issuer.take(SimpleNamespace(stamp=self.now, team_frame_status=None, **values), self.now)
+        ranges = tuple((0.1 * k, distance) for k in (3, 2, 1, 0)) if self.has_ranges else ()
+        fresh = {"r2": FreshData(ranges, twist=(0.0, 0.0, 0.0))}
+        values = {"peers": {"r2": peer}, "twist": (speed, 0.0, 0.0), "world_verdict": USABLE, "fresh": fresh}
+        estimate = SimpleNamespace(robot="r1", stamp=self.now, team_frame_status=None, bodies={}, **values)
+        self._issuer.take(estimate, self.now)
         return self._issuer.issue(self.now, np.zeros(3), 0.01 * np.eye(3))
 
 
@@ -103,7 +108,9 @@ def test_a_robot_that_creeps_up_to_the_peer_stands_once_more_before_it_touches()
         distance -= speed * PERIOD
         history.append((speed, distance))
     assert [speed for speed, _ in groupby(speed for speed, _ in history)] == [0.5, 0.0, 0.15, 0.0, 0.15]
-    assert min(distance for speed, distance in history if not speed) > DEFAULTS.robot_radius + DEFAULTS.peer_radius
+    assert min(distance for speed, distance in history if not speed) > DEFAULTS.radius_of(
+        "r1"
+    ) + DEFAULTS.radius_of_peer("r2")
 
 
 def test_a_clock_that_is_set_back_does_not_prolong_the_stop() -> None:
@@ -123,3 +130,16 @@ def test_a_permit_ends_without_a_new_estimate() -> None:
     permit = robot.update(5.0, 0.5)
     assert permit.as_of(robot.now + 5.0).may_drive
     assert permit.as_of(robot.now + 6.0).stop_reason is StopReason.LATE
+
+
+def test_the_radii_of_the_team_file_set_the_distance() -> None:
+    assert not Robot(PermitSettings(Configuration(bodies={"r2": {"radius": 0.7}}))).update(1.5, 0.5).may_drive
+
+
+def test_a_robot_creeps_across_the_last_range_of_a_peer_that_fell_silent_without_a_pose() -> None:
+    robot = Robot()
+    robot.update(4.0, 0.0)
+    robot.has_ranges = False
+    limits = [robot.update(4.0, 0.5, range_bounds=None).speed_limit for _ in range(30)]
+    assert [limit for limit, _ in groupby(limits)] == [None, 0.15, None]
+    assert limits[13:18] == [0.15] * 5, "it has driven 3.5 to 4.5 m by then"

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Annotated, Literal, Optional
 
 from tyro.conf import arg
 
+from dgorl.body import Body
 from dgorl.cli.commands.agent import RobotOptions, parse_robot_options, run_robot, team_of
 from dgorl.cli.parsing import Endpoint, Folder
 from dgorl.cli.permit_options import check_permit_options, read_permit_settings
@@ -99,8 +100,8 @@ class Options(RobotOptions):
     """With --guard, the topic that the robot's base obeys."""
     guard_stamped: bool = False
     """With --guard, assume TwistStamped instead of Twist until the controller and the base have been discovered."""
-    deceleration: Annotated[float, arg(metavar="M/S2")] = 1.0
-    """With --guard, the deceleration that the robot's brakes always achieve."""
+    deceleration: Annotated[Optional[float], arg(metavar="M/S2", help_behavior_hint="")] = None  # noqa: UP045
+    """With --guard, the deceleration that the robot's brakes always achieve (default: `bodies`, or 1)."""
 
 
 _NOT_GIVEN = Path()
@@ -254,21 +255,20 @@ def _guard_settings(options: Options, team: TeamFile) -> GuardSettings | None:
     from dgorl.live.ros2.settings import GuardSettings
 
     if options.guard is None:
-        for name in ("guarded_topic", "guard_stamped", "deceleration"):
-            if getattr(options, name) != getattr(Options, name):
+        usual = {"guarded_topic": Options.guarded_topic, "guard_stamped": False, "deceleration": Body().deceleration}
+        for name, value in usual.items():
+            if getattr(options, name) not in (None, value):
                 raise ConfigurationError(f"--{name.replace('_', '-')} must come with --guard. Add that option.")
         return None
     wanted, guarded = (resolve(topic, options.namespace) for topic in (options.guard, options.guarded_topic))
     if not (ABSOLUTE_NAME.fullmatch(wanted) and ABSOLUTE_NAME.fullmatch(guarded)) or wanted == guarded:
         got = f"got {options.guard!r} and {options.guarded_topic!r}"
         raise ConfigurationError(f"--guard and --guarded-topic must be two topics, such as wanted and cmd_vel; {got}")
-    if not 0 < options.deceleration < inf:
+    if options.deceleration is not None and not 0 < options.deceleration < inf:
         raise ConfigurationError(f"--deceleration must be a positive number in m/s², got {options.deceleration:g}")
     if team.anchors_for(options.robot) is not None:
         raise ConfigurationError(f"--guard needs odometry, which {options.robot} lacks. Leave it out.")
-    types = team.configuration.odometry
-    moves_sideways = types.get(options.robot, types.get("default")) == "omnidirectional"
-    return GuardSettings(wanted, guarded, options.guard_stamped, options.deceleration, moves_sideways)
+    return GuardSettings(wanted, guarded, options.guard_stamped, options.deceleration)
 
 
 def _check_tolerance(options: Options) -> None:

@@ -87,7 +87,7 @@ def _gaps(situation: Situation, maneuvers: Maneuvers) -> dict[Pair, float]:
 
     Only nearby pairs of which at least one robot has a maneuver are listed.
     """
-    clearance = situation.configuration.maneuvers.clearance
+    clearance = situation.clearance
     speeds = {key: hypot(vx, vy) for key, (vx, vy, _) in situation.twists.items()}
     fastest = max(*speeds.values(), *(abs(each.v) for each in maneuvers.values()))
     limit = clearance + 2 * fastest * max(each.duration for each in maneuvers.values())

@@ -26,7 +26,7 @@ def assign_turns(situation: Situation, unresolved: Sequence[Pair], movers: Seque
     """Choose one of the ``movers`` in each crowd. Cars are left out, because they cannot turn between two neighbors."""
     if not situation.may_be_crowded:
         return {}
-    clearance = situation.configuration.maneuvers.clearance
+    clearance = situation.clearance
     close = [pair for pair in unresolved if situation.links[pair].distance < clearance]
     crowded = {key for pair in close for key in pair if key in movers and situation.maximum_turn_rate(key, 0.0)}
     near = [pair for pair in _find_near(situation) if UNIDENTIFIED not in pair]
@@ -63,7 +63,7 @@ def separate(situation: Situation, turns: Turns, trails: Mapping[SegmentKey, Tra
 
 
 def _find_near(situation: Situation) -> list[Pair]:
-    limit = situation.configuration.maneuvers.clearance + TUNING.crowd_margin_m
+    limit = situation.clearance + TUNING.crowd_margin_m
     return [pair for pair, link in situation.links.items() if link.distance < limit]
 
 

@@ -71,7 +71,7 @@ def plan_exploration(
         for key, first in initial_circles(situation, movers).items()
     }
     commands = {key: [confine(situation, key, each, trails.get(key)) for each in own] for key, own in commands.items()}
-    reach = situation.configuration.maneuvers.clearance + 2 * speed * (DELAY + CHECKPOINT_INTERVAL)
+    reach = situation.clearance + 2 * speed * (DELAY + CHECKPOINT_INTERVAL)
     near = [pair for pair in situation.estimated_distances(reach) if not commands.keys().isdisjoint(pair)]
     pairs = sorted({*scored, *near})
     paths = {key: _paths(situation, key, commands.get(key)) for key in {key for pair in pairs for key in pair}}
@@ -117,7 +117,7 @@ def _costs(
     hypotheses = situation.hypotheses(*pair)
     points = np.concatenate([sigma_points(seen, 1.0, has_heading=not pair[1].beacon)[0] for _, seen in hypotheses])
     along = distances_along(points, paths[pair[0]][:, None], paths[pair[1]][None])
-    wanted = np.minimum(situation.configuration.maneuvers.clearance + TUNING.planning_margin_m, along[..., :1])
+    wanted = np.minimum(situation.clearance + TUNING.planning_margin_m, along[..., :1])
     costs: Array = _COST_PER_METER * (wanted - along).max(axis=(0, 3)).clip(0.0)
     if not is_scored:
         return costs

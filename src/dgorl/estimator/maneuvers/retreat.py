@@ -7,12 +7,12 @@ relative pose is, so it needs no hypothesis.
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from dgorl.body_settings import body_of
 from dgorl.estimator.maneuvers.exploration import Command, exploration_speed
 from dgorl.estimator.maneuvers.situation import Pair, Situation
 from dgorl.estimator.maneuvers.tuning import TUNING
 from dgorl.estimator.maneuvers.weave import mean_command
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.sensors.odometry import largest_turn_rate
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
@@ -27,7 +27,7 @@ class Past(NamedTuple):
 
 def look_back(view: MeasurementView, team: TeamNow, segments: Sequence[Segment], now: float) -> list[Past]:
     """Return the situations to which robots could retreat from ``now`` seconds. There are none without a car."""
-    if all(largest_turn_rate(view.given, each.key.robot, 0.0) for each in segments):
+    if not any(body_of(view.given, each.key.robot).turning_radius for each in segments):
         return []
     found = []
     for span in TUNING.retreat_spans_s:
@@ -44,7 +44,7 @@ def plan_retreats(
     """Return the commands of the ``movers`` that should retreat, and the distance in meters of each such pair."""
     commands: dict[SegmentKey, Command] = {}
     distances: dict[Pair, float] = {}
-    near = situation.configuration.maneuvers.clearance + TUNING.planning_margin_m
+    near = situation.clearance + TUNING.planning_margin_m
     for pair in pairs:
         distance = situation.links[pair].distance
         if distance >= near or all(situation.maximum_turn_rate(key, 0.0) for key in pair):

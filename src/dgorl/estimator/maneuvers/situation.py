@@ -8,7 +8,8 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl import se2
-from dgorl.configuration import StatusLimits
+from dgorl.body_settings import body_of
+from dgorl.configuration import StatusLimits, supplied_names
 from dgorl.estimate import ReasonCode
 from dgorl.estimator.maneuvers.paths import positions
 from dgorl.estimator.maneuvers.tuning import TUNING
@@ -16,7 +17,7 @@ from dgorl.estimator.optimization.graph.propagation import Relative, TeamState
 from dgorl.estimator.optimization.residuals import distances, slopes
 from dgorl.estimator.output.status import measure_uncertainty
 from dgorl.estimator.output.team_now import TeamNow
-from dgorl.estimator.sensors.odometry import largest_turn_rate, motion_settings
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.segments import Segment, SegmentKey
 from dgorl.estimator.store.tables import Rows
 from dgorl.estimator.store.view import MeasurementView
@@ -125,7 +126,7 @@ class Situation:
     def may_be_crowded(self) -> bool:
         """Whether any range is near the clearance. Unlike ``links``, this is cheap."""
         rows = self._rows.get("range")
-        limit = self.configuration.maneuvers.clearance + TUNING.planning_margin_m
+        limit = self.clearance + TUNING.planning_margin_m
         return rows is not None and len(rows.value) > 0 and bool(rows.value.min() < limit)
 
     def ranges(self, a: SegmentKey, b: SegmentKey, since: float) -> tuple[Array, Array, Array]:
@@ -184,14 +185,25 @@ class Situation:
             if each.motion is not ReasonCode.NO_MOTION or each.accepted_pairs
         ]
 
-    @property
+    @cached_property
     def maximum_speed(self) -> float:
-        """The speed in m/s that no maneuver may exceed."""
-        return min(self.configuration.motion.maximum_speed, self.configuration.limits.speed or inf)
+        """The speed in m/s that no maneuver may exceed. It is that of the slowest robot."""
+        robots = [key.robot for key in self.segments if not key.beacon] if self.configuration.bodies else []
+        speeds = (motion_settings(self.configuration, robot).maximum_speed for robot in robots)
+        return min(min(speeds, default=self.configuration.motion.maximum_speed), self.configuration.limits.speed or inf)
+
+    @property
+    def clearance(self) -> float:
+        """The distance in meters that maneuvers keep between the centers of two robots."""
+        given = self.configuration
+        if not given.bodies or "maneuvers.clearance" in supplied_names(given):
+            return given.maneuvers.clearance
+        largest = max(body.get("radius", 0.0) for body in given.bodies.values())
+        return max(given.maneuvers.clearance, round(2 * largest + TUNING.gap_m, 6))
 
     def maximum_turn_rate(self, key: SegmentKey, speed: float) -> float:
         """Return the turn rate in rad/s that no maneuver of a robot may exceed at a speed in m/s."""
-        return largest_turn_rate(self.configuration, key.robot, speed)
+        return body_of(self.configuration, key.robot).find_turn_rate(speed)
 
     def hypotheses(self, a: SegmentKey, b: SegmentKey) -> list[tuple[float, Relative]]:
         """Return the possible poses T_a_b with their probabilities, most probable first. The list may be empty."""

@@ -19,6 +19,8 @@ class Tuning:
     """The largest uncertainty of a heading or bearing, in radians, that a few sigma points can represent."""
     shortest_duration_s: float = 1.0
     """A robot slows down until its maneuver is safe for this long, which covers a late update and braking."""
+    gap_m: float = 0.2
+    """Unless the clearance is supplied, it leaves at least this much between two bodies."""
     planning_margin_m: float = 0.5
     """A plan prefers this much room beyond the clearance, so that the robots rarely have to slow down."""
     retreat_spans_s: tuple[float, ...] = (5.0, 10.0)

@@ -142,7 +142,7 @@ def _shapes(v: float, omega: float, amplitude: float) -> Iterator[Array]:
 
 def _has_room(situation: Situation, robot: SegmentKey, path: Path, course: Path) -> bool:
     """Return whether a robot on ``path`` keeps the minimum distance from the robots that follow ``course``."""
-    clearance = situation.configuration.maneuvers.clearance
+    clearance = situation.clearance
     for pair, distance in situation.estimated_distances(clearance + float(np.abs(path - course).max())).items():
         paths = (path, course) if pair[0] == robot else (course, path)
         if robot in pair and not stay_apart(situation, pair, paths, distance - clearance):

@@ -5,13 +5,13 @@ from math import inf, sqrt
 
 import numpy as np
 
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.optimization.calibration.tuning import CALIBRATION
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.models import PARAMETERS
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
-from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.sensing.kinds import BY_NAME
 

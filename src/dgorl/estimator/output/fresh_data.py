@@ -22,6 +22,8 @@ _Known = tuple[Calibration, Sensors]
 _Row = tuple[float, float, int]
 """A range as its age, its value and the number of its two antennas."""
 _NOTHING = FreshData()
+_CONTRADICTION_M = 0.5
+"""A range that is this much shorter than the height between two antennas shows that this height is wrong."""
 _calibrate = next(kind.calibrated for kind in KINDS if kind.measurement is Range)
 
 
@@ -37,10 +39,16 @@ class _Link(NamedTuple):
         """Return the fresh data of the last ranges in each direction, and of the peer's odometry with an ``age``."""
         rows = [row for each in directions for row in _without_repeats(each, kept) if _is_recent(row)]
         rows.sort(reverse=True)
-        ranges = tuple((age, horizontal(self.scale * (value - self.offset), self.rise)) for age, value, _ in rows)
+        slant = None
+        rise = self.rise
+        if rise and rows:
+            slant = self.scale * (min(value for _, value, _ in rows[-3:]) - self.offset)
+            if slant < abs(rise) - _CONTRADICTION_M:  # That height would turn every range into zero.
+                rise = 0.0
+        ranges = tuple((age, horizontal(self.scale * (value - self.offset), rise)) for age, value, _ in rows)
         antennas = tuple(number for _, _, number in rows)
         repeats = not rows and any(each and _is_recent(each[-1]) for each in directions)
-        return FreshData(ranges, self.lever_arm, twist, age, antennas, repeats)
+        return FreshData(ranges, self.lever_arm, twist, age, antennas, repeats, slant)
 
 
 def _is_recent(row: _Row) -> bool:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from math import inf
 from typing import Any
 
+from dgorl.body_settings import body_of, declared_type, stated_body
 from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.sensors.parameter import ParameterModel
 from dgorl.estimator.sensors.statistics import STATISTICS
@@ -13,12 +14,6 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 _TURN = ParameterModel(group="turn_scale", settings=("motion.angular_scale",), tail=3.0, tail_odds=(0.02, 0.02))
 TURN_SCALE_CORRELATION = 0.8
 """The prior correlation of the parts of the two turn scales that all robots share."""
-
-WALKING_TOP_SPEED = 2.0
-"""The default top speed of a tag in m/s, which is a brisk walk."""
-
-CAR_TURNING_RADIUS_M = 1.0
-"""The default turning radius of a car. Model cars up to a scale of 1:10 turn more tightly than this."""
 
 PARAMETERS = {
     "speed_scale": ParameterModel(settings=("motion.linear_scale",), tail=4.0),
@@ -62,23 +57,9 @@ TYPICAL_MOTION: Mapping[DeclaredType | None, Mapping[str, float]] = {
 """The values that replace the defaults of the ``motion`` settings for each odometry type."""
 
 
-def declared_type(configuration: Configuration, robot: str) -> DeclaredType | None:
-    """Return the odometry type that the configuration declares for a robot, if any."""
-    return configuration.odometry.get(robot, configuration.odometry.get("default"))
-
-
 def top_speed(configuration: Configuration, name: str) -> float:
     """Return the top speed in m/s of a tag, or of a robot while it has no odometry."""
-    is_tag = declared_type(configuration, name) == "none"
-    usual = WALKING_TOP_SPEED if is_tag else configuration.motion.maximum_speed
-    return configuration.devices.get(name, {}).get("maximum_speed", usual)
-
-
-def largest_turn_rate(configuration: Configuration, robot: str, speed: float) -> float:
-    """Return the turn rate in rad/s that a robot's top turn rate and least turning radius allow at a speed in m/s."""
-    if (radius := configuration.maneuvers.turning_radius) is None:
-        radius = CAR_TURNING_RADIUS_M if declared_type(configuration, robot) == "ackermann" else 0.0
-    return min(configuration.motion.maximum_turn_rate, abs(speed) / radius if radius else inf)
+    return body_of(configuration, name).speed
 
 
 def motion_settings(configuration: Configuration, robot: str) -> Motion:
@@ -87,6 +68,8 @@ def motion_settings(configuration: Configuration, robot: str) -> Motion:
     typical = TYPICAL_MOTION.get(declared_type(configuration, robot), {})
     chosen: dict[str, Any] = {name: value for name, value in typical.items() if f"motion.{name}" not in supplied}
     chosen |= {name: value for name, value in configuration.devices.get(robot, {}).items() if name.endswith("_scale")}
+    body = stated_body(configuration, robot)
+    chosen |= {f"maximum_{name}": body[name] for name in ("speed", "turn_rate") if name in body}
     return replace(configuration.motion, **chosen)
 
 

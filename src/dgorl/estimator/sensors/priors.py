@@ -6,8 +6,8 @@ The tracker, the search, the smoother and the doctor all read theirs here.
 from math import hypot, sqrt
 from typing import NamedTuple
 
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration, Priors, supplied_names
-from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics
 
 _SCALED_BY = {

@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from dgorl import _core
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration, Motion
 from dgorl.estimator.sensors.gyro import build_context
-from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.store.absences import Absences
 from dgorl.estimator.store.fixes import Fixes
 from dgorl.estimator.store.gyro import GyroRecord, StoredData

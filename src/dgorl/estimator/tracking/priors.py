@@ -18,6 +18,7 @@ from functools import cached_property
 from math import hypot, log, sqrt
 from typing import NamedTuple
 
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration, DeclaredType, Motion, supplied_names
 from dgorl.estimator.optimization.calibration.priors import DECLARED_SHARE, Provenance
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
@@ -30,7 +31,7 @@ from dgorl.estimator.sensors.models import (
     supplied_groups,
 )
 from dgorl.estimator.sensors.obstacles import OBSTACLE_BIAS
-from dgorl.estimator.sensors.odometry import declared_type, motion_settings
+from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.estimator.sensors.priors import Spread, default_spread, presumed_model, spread_of, supplied_sigma
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import OdometryModel, TrackerStatistics

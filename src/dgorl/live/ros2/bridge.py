@@ -54,8 +54,7 @@ class Bridge:
         try:
             self._outputs = Outputs(settings, node, self._inputs)
             if settings.guard is not None:
-                topic = self._outputs.prefix + "guard"
-                self._guard = CommandGuard(settings, settings.guard, node, topic, subscribe_early)
+                self._guard = CommandGuard(settings, settings.guard, node, self._outputs.prefix, subscribe_early)
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
 
@@ -68,7 +67,7 @@ class Bridge:
                 node.serve(f"{self._outputs.prefix}dock/{ros_name(dock)}", partial(report_docked, dock))
             node.serve(self._outputs.prefix + "moved", lambda _: self._inputs.lifts.report(is_carried=False))
             node.serve(self._outputs.prefix + "carried", lambda _: self._inputs.lifts.report(is_carried=True))
-            node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.lost_peers.clear())
+            node.serve(self._outputs.prefix + "clear_lost_peers", lambda _: self._outputs.known_peers.forget_places())
         except RuntimeError as error:
             log.warning("the services are not offered; install std_srvs", extra={"fields": {"why": str(error)}})
         self._known_peers = {WORLD, *settings.peers}

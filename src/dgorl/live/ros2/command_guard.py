@@ -1,15 +1,18 @@
-"""Passes the velocity commands of one topic through a ``Guard`` to another topic."""
+"""Passes the velocity commands of one topic through a ``Guard`` to another topic, or drives to a goal."""
 
 import logging
 import threading
 import time
 from math import inf, isfinite
 
+from dgorl.body_settings import body_of
+from dgorl.estimate import Estimate
 from dgorl.guard.guard import Guard
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.io.text import printable
 from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
+from dgorl.live.ros2.goal_topic import Goal, GoalTopic, is_void
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings
 from dgorl.live.telemetry.report import Prediction, Report, read_output
@@ -24,21 +27,23 @@ log = logging.getLogger("dgorl.ros2")
 
 
 class CommandGuard:
-    """Guards the commands of one robot, and publishes why on ``reason_topic``. Raises RuntimeError if the node does.
+    """Guards one robot. Its topics `goal`, `guard` and `progress` have a ``prefix``. Raises RuntimeError as the node.
 
     Any thread may call its methods. With ``subscribe_early``, it subscribes before it has discovered the controller.
     """
 
     def __init__(
-        self, settings: BridgeSettings, own: GuardSettings, node: Node, reason_topic: str, subscribe_early: bool = True
+        self, settings: BridgeSettings, own: GuardSettings, node: Node, prefix: str, subscribe_early: bool = True
     ) -> None:
         self._now = settings.now
         self._node = node
-        self._reason_topic = reason_topic
-        radius = settings.permit.robot_radius
-        self._guard = Guard(radius, own.deceleration, peer_radius=settings.permit.peer_radius or radius)
+        self._prefix = prefix
+        permit = settings.permit
+        radius = permit.radius_of(settings.robot)
+        self._guard = Guard(radius, own.deceleration, peer_radius=permit.radius_of_peer("default") or radius)
+        self._body = body_of(permit.configuration, settings.robot)
         self._newest = NewestEstimate(settings.now)
-        self._moves_sideways = own.moves_sideways
+        self._goal: Goal | None = None
         self._wanted: Command | None = None
         self._expires_at = -inf
         """The end of the wanted command on the monotonic clock."""
@@ -46,7 +51,9 @@ class CommandGuard:
         self._is_closed = False
         self._lock = threading.Lock()
         self._topics = CommandTopics(settings, own, node, self._take_command)
-        node.advertise(reason_topic, REASON)
+        node.advertise(prefix + "guard", REASON)
+        node.advertise(prefix + "progress", REASON)
+        self._goals = GoalTopic(settings, node, prefix + "goal", self._take_goal)
         if subscribe_early:
             self._topics.assume_types()
         self.discover()
@@ -71,25 +78,39 @@ class CommandGuard:
         with self._lock:
             if self._is_closed:
                 return
-            had_command = self._wanted is not None
+            was_driving = self._is_driving
             if time.monotonic() > self._expires_at:
                 self._wanted = None
             try:
-                velocity = self._filter(_STOP if self._wanted is None else self._wanted.velocity)
+                velocity = self._steer(self._newest.get())
                 why = self._refusal or self._guard.intervention
             except Exception:  # The base would keep its last command.
                 log.exception("the guard has failed, so the robot stops")
                 velocity, why = _STOP, _FAILED
-            if had_command:
+            if was_driving:
                 self._publish(velocity, why)
 
     def close(self) -> None:
-        """Stop the robot if it follows a command, and pass on no other."""
+        """Stop the robot if it follows a command or a goal, and pass on no other."""
         with self._lock:
             self._is_closed = True
-            if self._wanted is not None:
-                self._wanted = None
+            if self._is_driving:
+                self._wanted = self._goal = None
                 self._publish(_STOP, None)
+
+    @property
+    def _is_driving(self) -> bool:
+        return self._wanted is not None or self._goal is not None
+
+    def _take_goal(self, goal: Goal | Intervention) -> None:
+        with self._lock:
+            self._goal = goal if isinstance(goal, Goal) else None
+            self._refusal = None if isinstance(goal, Goal) else goal
+            self._wanted = Command(_STOP, self._now())
+            self._expires_at = -inf
+        if isinstance(goal, Intervention):
+            log.warning("a goal stops the robot", extra={"fields": {"why": goal.reason}})
+        self._check_at_once()
 
     def _take_command(self, command: Command) -> None:
         age = max(self._now() - command.stamp, 0.0)
@@ -99,18 +120,36 @@ class CommandGuard:
                 log.warning("a command stops the robot", extra={"fields": {"why": refusal.reason}})
             self._refusal = refusal
             self._wanted = command
+            self._goal = None
             self._expires_at = -inf if refusal else time.monotonic() + COMMAND_TIMEOUT_S - age
+        self._check_at_once()
+
+    def _check_at_once(self) -> None:
         try:
             self.check()
         except RuntimeError as error:
             log.error("cannot publish a guarded command", extra={"fields": {"why": str(error)}})
 
-    def _filter(self, wanted: Velocity) -> Velocity:
-        estimate = self._newest.get()
+    def _steer(self, estimate: Estimate | None) -> Velocity:
+        if estimate is not None:
+            self._goals.follow(estimate)
+        if is_void(estimate):
+            self._goal = None
+        if self._goal is None:
+            return self._filter(estimate, _STOP if self._wanted is None else self._wanted.velocity)
+        point = self._goals.locate(self._goal)
+        arguments = estimate, point.real, point.imag, self._body.speed
+        if self._body.sideways:
+            vx, vy, omega = self._guard.go_to_velocity(*arguments, frame=self._goal.frame)
+            return Velocity(vx, vy, 0.0, omega)
+        vx, omega = self._guard.go_to(*arguments, frame=self._goal.frame)
+        return Velocity(vx, omega=omega)
+
+    def _filter(self, estimate: Estimate | None, wanted: Velocity) -> Velocity:
         if not all(map(isfinite, wanted)):
             self._guard.filter(estimate, inf, 0.0)
             return _STOP
-        if self._moves_sideways or wanted.vy:
+        if self._body.sideways or wanted.vy:
             vx, vy = self._guard.filter_velocity(estimate, wanted.vx, wanted.vy)
             omega = wanted.omega
         else:
@@ -124,7 +163,8 @@ class CommandGuard:
         """Publish a motion with the timestamp of its command, or a stop with the present one."""
         stamp = self._now() if self._wanted is None or velocity == _STOP else self._wanted.stamp
         self._topics.publish(velocity, stamp)
-        self._node.publish(self._reason_topic, {"data": "" if why is None else f"{why.cause}: {why.reason}"})
+        self._node.publish(self._prefix + "guard", {"data": "" if why is None else f"{why.cause}: {why.reason}"})
+        self._node.publish(self._prefix + "progress", {"data": "" if self._goal is None else str(self._guard.progress)})
 
 
 def _find_refusal(command: Command, age: float) -> Intervention | None:

@@ -51,9 +51,7 @@ class CommandTopics:
         self._take = take
         self._layouts = {kind: MessageTypes().layouts(kind)[0] for kind in COMMAND_TYPES}
         self._frame = settings.frames.base_of(settings.robot)
-        bodies = {*BODY_FRAMES, self._frame.rpartition("/")[2]}
-        owners = {"", settings.robot, ros_name(settings.robot), settings.namespace, self._frame.rpartition("/")[0]}
-        self._own_frames = {"", *(f"{owner}/{body}".lstrip("/") for owner in owners for body in bodies)}
+        self._own_frames = find_own_frames(settings)
         self._input_type: str | None = None
         self._output_type: str | None = None
         self._unusable_type: str | None = None
@@ -116,6 +114,13 @@ class CommandTopics:
         stamp = header.stamp.sec + 1e-9 * header.stamp.nanosec
         is_own = header.frame_id.lstrip("/") in self._own_frames
         self._take(Command(_read_velocity(message.twist), stamp or now, None if is_own else header.frame_id))
+
+
+def find_own_frames(settings: BridgeSettings) -> set[str]:
+    """Return the names that stand for the robot's own frame, among them the empty one."""
+    owner, _, body = settings.frames.base_of(settings.robot).rpartition("/")
+    owners = {"", settings.robot, ros_name(settings.robot), settings.namespace, owner}
+    return {"", *(f"{each}/{name}".lstrip("/") for each in owners for name in (*BODY_FRAMES, body))}
 
 
 def _read_velocity(twist: Any) -> Velocity:

@@ -5,16 +5,19 @@ crosses it. A peer that moves would leave a trail. A second cloud therefore hold
 clear everything within it. The layer clears before it marks.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
-from math import atan2, hypot, sqrt, tau
+from math import atan2, hypot, inf, sqrt, tau
 
 import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.estimate import PeerEstimate
+from dgorl.estimate import PeerEstimate, ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import first_order
+from dgorl.geometry.ellipse import major_sigma
+from dgorl.guard.peer_list import PeerList
+from dgorl.guard.tuning import TUNING
 from dgorl.live.ros2.messages import LOCATED, SIGMAS_FOR_95_PERCENT, Message
 from dgorl.se2 import Array
 
@@ -30,8 +33,31 @@ RING_RADIUS_M, RING_POINTS = 100.0, 5000
 """These rays miss no 5 cm cell within 8 m. Rays to a near ring would, because their ends are rounded to cells."""
 MOST_POINTS = RING_POINTS
 """No cloud has more points than this, which is 60 kB."""
+BRAKING_SIGMA_M, DRIFT_SHARE, LARGEST_SIGMA_M = 0.2, 0.02, 0.4
+"""The σ of a last place allows for braking and grows with the distance that the robot drives, up to a limit.
+
+At that limit, the 95 % region has a radius of 1 m.
+"""
 HEIGHT_M = 0.2
 """By default, the layer drops points below a height of 0, so they are above the robot's body frame."""
+
+
+def find_lost_peers(known: PeerList, peers: Mapping[str, PeerEstimate]) -> list[str]:
+    """Return the peers that stay at their last place, because a robot without its node stops too."""
+    sighted = (each for each in known.records.values() if each.sighting and not _is_gone(each.sighting.peer))
+    return sorted(
+        each.name
+        for each in sighted
+        if each.name not in peers or peers[each.name].pose is None or _has_ended(known, each.name)
+    )
+
+
+def place_peers(known: PeerList, peers: Mapping[str, PeerEstimate]) -> list[tuple[str, PeerEstimate]]:
+    """Return the names and the estimates of all peers as obstacles, with each lost one at its last place."""
+    lost = [(name, each) for name in find_lost_peers(known, peers) for each in _recall(known, name)]
+    # The prediction of a silent peer soon covers everything, unless ranges keep it located.
+    current = ((name, p) for name, p in peers.items() if p.status in LOCATED or not _has_ended(known, name))
+    return lost + [(name, peer) for name, peer in current if not _is_gone(peer)]
 
 
 def obstacle_points(peers: Iterable[PeerEstimate], radius: float) -> Array:
@@ -76,6 +102,34 @@ def cloud(stamped: Message, points: Array) -> Message:
     fields = [{"name": name, "offset": 4 * k, "datatype": FLOAT32, "count": 1} for k, name in enumerate("xyz")]
     layout = {"height": 1, "width": len(points), "point_step": 12, "row_step": len(data), "is_dense": True}
     return {"header": stamped, "fields": fields, "data": data, **layout}
+
+
+def _has_ended(known: PeerList, name: str) -> bool:
+    """Return whether a peer's odometry, or the ranges of a tag, have stopped."""
+    record = known.records.get(name)
+    return record is None or known.trail.now - record.advanced_at > TUNING.silence_s
+
+
+def _is_gone(peer: PeerEstimate) -> bool:
+    """Return whether a peer is out of reach, with a pose so coarse that its region would fill the whole costmap."""
+    return peer.reason_code is ReasonCode.OUT_OF_REACH and _find_sigma(peer.covariance) > REACH_M
+
+
+def _find_sigma(covariance: Array | None) -> float:
+    return 0.0 if covariance is None else float(major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1]))
+
+
+def _recall(known: PeerList, name: str) -> Iterator[PeerEstimate]:
+    """Yield each possible last place of a peer, in the robot's present frame."""
+    if (sighting := known.records[name].sighting) is None:
+        return
+    trail = known.trail
+    drift = DRIFT_SHARE * (trail.travel_m - sighting.travel_m)
+    for each in sighting.peer.hypotheses or (sighting.peer,):
+        if each.pose is not None:
+            place = (sighting.position + complex(*each.pose[:2]) * sighting.heading - trail.position) / trail.heading
+            variance = min(hypot(_find_sigma(each.covariance), BRAKING_SIGMA_M, drift), LARGEST_SIGMA_M) ** 2
+            yield PeerEstimate(np.array([place.real, place.imag, 0.0]), variance * np.eye(3), Status.POSITION, 1.0, inf)
 
 
 def _regions(peer: PeerEstimate) -> Iterator[tuple[Array, Array, bool]]:

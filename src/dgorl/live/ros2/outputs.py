@@ -4,10 +4,10 @@ from math import inf
 
 from dgorl.estimate import PeerEstimate, Status, TeamFrameStatus, TeamPose
 from dgorl.estimator.output.chain import UncertainPose
+from dgorl.guard.peer_list import PeerList
 from dgorl.live.ros2 import messages, obstacles
 from dgorl.live.ros2.inputs import Inputs
 from dgorl.live.ros2.live_map import TRANSFORMS, resolve
-from dgorl.live.ros2.lost_peers import LostPeers
 from dgorl.live.ros2.maneuver_topic import ManeuverTopic
 from dgorl.live.ros2.map_outputs import MapOutputs
 from dgorl.live.ros2.map_peers import place_on_map
@@ -18,6 +18,7 @@ from dgorl.live.ros2.settings import BridgeSettings, check_ros_names, ros_name
 from dgorl.live.ros2.team_transform import TeamTransform, find_origin
 from dgorl.live.telemetry.report import Output, Prediction, Report
 from dgorl.measurements import WORLD
+from dgorl.permit.settings import PADDING_M, PEER_RADIUS_M
 from dgorl.runtime.deferred import changed
 from dgorl.sensing.lifts import Change
 
@@ -43,7 +44,7 @@ class Outputs:
         self._tf_topic = resolve(settings.tf_topic, settings.namespace)
         self._peers: list[str] = []
         self._ros_names: set[str] = set()
-        self.lost_peers = LostPeers()
+        self.known_peers = PeerList(settings.permit.find_contact)
         self.team_transform = TeamTransform(settings, node, inputs)
         for name, message_type in ROBOT_TOPICS.items():
             node.advertise(self.prefix + name, message_type)
@@ -77,7 +78,8 @@ class Outputs:
         if not self._settings.is_among_anchors:
             self._publish_obstacles(header, report, world_pose)
         self._node.publish(self.prefix + "markers", messages.markers(header, report, self._settings.anchors))
-        status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), self.lost_peers.names)
+        lost = obstacles.find_lost_peers(self.known_peers, report.peers)
+        status = messages.status(report, self._inputs.skipped(), self._inputs.faults(), lost)
         status["status"] += further_entries
         self._node.publish(self.prefix + "status", status)
 
@@ -99,7 +101,7 @@ class Outputs:
 
     def _note_kidnapping(self, change: Change) -> None:
         if not change.is_carried:
-            self.lost_peers.clear()  # Their places were relative to where this robot stood.
+            self.known_peers.forget_places()  # Their places were relative to where this robot stood.
         if self.map_outputs is not None:
             self.map_outputs.note_kidnapping(is_carried=change.is_carried)
 
@@ -151,10 +153,11 @@ class Outputs:
     def _publish_obstacles(self, header: messages.Message, report: Report, world_pose: UncertainPose | None) -> None:
         """Publish both clouds, even without any peer, because Nav2 keeps the last one. Beacons are no obstacles."""
         robots = {name: peer for name, peer in report.peers.items() if name not in self._settings.bag_map.beacons}
-        peers = self.lost_peers.obstacles(report.stamp, report.dead_reckoning, robots)
-        if world_pose is not None:
-            peers = [place_on_map(peer, world_pose.tangent) for peer in peers]
-        points = obstacles.obstacle_points(peers, self._settings.permit.peer_radius)
+        self.known_peers.take(changed(report, peers=robots), report.dead_reckoning)
+        placed = obstacles.place_peers(self.known_peers, robots)
+        peers = [peer if world_pose is None else place_on_map(peer, world_pose.tangent) for _, peer in placed]
+        radii = (self._settings.permit.radius_of_peer(name, PADDING_M) for name, _ in placed)
+        points = obstacles.obstacle_points(peers, max(radii, default=PEER_RADIUS_M))
         self._node.publish(self.prefix + "obstacles", obstacles.cloud(header, points))
         self._node.publish(self.prefix + "clearing", obstacles.cloud(header, obstacles.clearing_points()))
 

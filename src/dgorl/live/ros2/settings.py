@@ -57,8 +57,7 @@ class GuardSettings:
     output: str
     is_stamped: bool = False
     """Whether both topics are taken to be stamped until their other ends have been discovered."""
-    deceleration: float = 1.0
-    moves_sideways: bool = False
+    deceleration: float | None = None
 
 
 @dataclass(frozen=True)

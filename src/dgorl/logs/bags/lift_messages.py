@@ -5,8 +5,8 @@ from collections.abc import Callable, Hashable
 from math import inf
 from typing import Any, NamedTuple
 
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration
-from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.logs.bags.fields import Definitions, FieldError, number
 from dgorl.logs.bags.mapping import BagMap
 from dgorl.logs.bags.message_types import BOOL, KIDNAP_STATUS, WHEEL_DROPS

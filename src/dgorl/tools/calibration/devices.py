@@ -6,10 +6,11 @@ from typing import Any, get_args
 import numpy as np
 
 from dgorl import se2
+from dgorl.body_settings import declared_type
 from dgorl.configuration import Configuration, OdometryType
 from dgorl.estimate import LearnedParameter, TeamCalibration
 from dgorl.estimator.sensors.models import Parameter, prior_covariance
-from dgorl.estimator.sensors.odometry import TYPICAL_MOTION, declared_type
+from dgorl.estimator.sensors.odometry import TYPICAL_MOTION
 from dgorl.logs.log import Log
 from dgorl.measurements import Displacement
 from dgorl.se2 import Array

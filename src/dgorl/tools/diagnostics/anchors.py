@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from dgorl.body_settings import find_fastest_speed
 from dgorl.configuration import Configuration, merge, site_map_of
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import ReasonCode, Status
@@ -296,7 +297,7 @@ def _find_fast_tags(
             stamps, steps = link.stamp[kept], np.diff(link.meters[kept])
             times, limit = np.diff(stamps), top_speed(configuration, tag)
             climbs = np.abs(np.diff(height_gap(configuration, heights, link.ends, stamps)))
-            own = 0.0 if other in configuration.beacons else configuration.motion.maximum_speed
+            own = 0.0 if other in configuration.beacons else find_fastest_speed(configuration)
             rates = (np.abs(steps) - climbs) / times - own
             speeds, excesses, signs = (
                 sliding_window_view(each, _SPEED_STEPS) for each in (rates, (rates - limit) * times, np.sign(steps))

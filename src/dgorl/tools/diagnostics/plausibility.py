@@ -5,6 +5,7 @@ from math import pi, radians
 
 import numpy as np
 
+from dgorl.body_settings import find_fastest_speed
 from dgorl.configuration import Configuration, Ranging
 from dgorl.estimator.sensors.odometry import motion_settings
 from dgorl.findings import Finding, problem, warning
@@ -132,7 +133,7 @@ def check_range_size(ranges: Sequence[Range], configuration: Configuration) -> l
     rate = float(np.percentile([rate for link in links for rate in _range_rates(link)] or [0.0], 75.0))
     advice = "check their unit and `ranging.scale`, and look for radios that send at the same time"
     what = "range: the median range is " + (f"{middle / 1000:.2g} km" if middle >= 1000 else f"{middle:.3g} m")
-    if rate > _RANGE_RATE_FACTOR * configuration.motion.maximum_speed:
+    if rate > _RANGE_RATE_FACTOR * find_fastest_speed(configuration):
         what += f", and the ranges change by {rate:.3g} m/s"
         return [problem(AREA, what, f"{advice}; if that speed is real, raise `motion.maximum_speed`")]
     return [warning(AREA, what, advice)] if middle > _LONGEST_RANGE_M else []

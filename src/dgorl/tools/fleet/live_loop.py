@@ -48,10 +48,10 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dgorl-live-")))
         ports = find_free_ports(2 * len(names))
-        write_team(folder, dict(zip(names, ports, strict=False)), loop.declare_people())
+        write_team(folder, dict(zip(names, ports, strict=False)), loop.declare_members())
         robots = {name: stack.enter_context(_Robot(name, folder)) for name in names}
         for robot, port in zip(robots.values(), reversed(ports), strict=False):
-            robot.start(port, loop.radius, make_controller)
+            robot.start(port, make_controller)
         for robot in robots.values():
             robot.wait_until_ready()
         yield from _run(loop, rehearsal, robots, seconds)
@@ -60,7 +60,7 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
 def _run(loop: ClosedLoop, rehearsal: Rehearsal, robots: Mapping[str, _Robot], seconds: float) -> Iterator[LoopStep]:
     began = time.monotonic()
     clock = RecordingClock(0.0, began, offset=time.time())
-    commands: dict[str, tuple[float, float]] = {}
+    commands: dict[str, tuple[float, ...]] = {}
     for k in count(1):
         now = k / loop.rate
         if now > seconds:
@@ -87,19 +87,19 @@ class _Robot(ExitStack):
         super().__init__()
         self._name = name
         self._log = folder / f"{name}.log"
-        self._answer: tuple[Estimate, tuple[float, float]] | None = None
+        self._answer: tuple[Estimate, tuple[float, ...]] | None = None
         self._answered_at = -inf
         self._waiting: list[Measurement] = []
         self._is_busy = False
 
-    def start(self, port: int, radius: float, make_controller: Callable[[], Controller]) -> None:
+    def start(self, port: int, make_controller: Callable[[], Controller]) -> None:
         """Start both processes. If the second fails to start, closing still ends the first."""
         name = self._name
         folder = self._log.parent
         endpoint = f"tcp/127.0.0.1:{port}"
         words: list[object] = ["agent", "--robot", name, "--local", endpoint, "--sync", "normal"]
         words += ["--team", folder / "team.yaml", "--key", folder / f"{name}.key"]
-        words += ["--journal", folder / f"{name}.journal", "--robot-radius", radius, "--peer-radius", radius]
+        words += ["--journal", folder / f"{name}.journal"]
         context = multiprocessing.get_context("spawn")  # A fork would copy the threads of Zenoh.
         self._pipe, other_end = context.Pipe()
         self._process = context.Process(target=_steer, args=(name, endpoint, make_controller, other_end), daemon=True)
@@ -128,7 +128,7 @@ class _Robot(ExitStack):
                 time.sleep(0.02)
 
     @property
-    def answer(self) -> tuple[Estimate, tuple[float, float]] | None:
+    def answer(self) -> tuple[Estimate, tuple[float, ...]] | None:
         """The controller's last estimate and command, unless that has timed out."""
         return self._answer if time.monotonic() - self._answered_at < COMMAND_TIMEOUT_S else None
 

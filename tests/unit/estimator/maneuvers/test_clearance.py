@@ -26,6 +26,7 @@ def situation(gap, *, age=0.0, own=REST, other=REST, poses=(), variances=REST, p
     covariance = np.diag(variances)
     return SimpleNamespace(
         configuration=Configuration(period=1.0),
+        clearance=CLEARANCE,
         twists={A: own, peer: other, C: REST},
         links={(A, peer): Link(CLEARANCE + gap, age, 0.01)},
         estimated_distances=lambda limit: {(A, peer): CLEARANCE + estimated} if CLEARANCE + estimated < limit else {},

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from dgorl import ConfigurationError, Guard
+from dgorl import ConfigurationError, Guard, Permit, StopReason
 from dgorl.live.ros2 import command_guard
 from dgorl.live.ros2.bridge import Bridge
 from dgorl.live.ros2.command_guard import CommandGuard
@@ -40,7 +40,7 @@ def last(node: FakeNode) -> tuple[float, ...]:
 
 def guard_on(node: FakeNode, folder: Path, now: float = 0.0, **options: object) -> CommandGuard:
     settings = replace(settings_of(folder, guard="wanted", **options), now=lambda: now)
-    return CommandGuard(settings, settings.guard, node, "/why")
+    return CommandGuard(settings, settings.guard, node, "/")
 
 
 def stamped(stamp: float, frame: str = "") -> object:
@@ -59,14 +59,14 @@ def test_a_command_passes_until_a_peer_is_in_the_way(guarded) -> None:
     node, guard = guarded
     node.deliver("/wanted", twist(0.5, vz=0.2, omega=0.1))
     assert last(node) == (0, 0, 0, 0)
-    assert node.published["/why"][-1]["data"].startswith("stale_estimate: ")
+    assert node.published["/guard"][-1]["data"].startswith("stale_estimate: ")
     guard.take_update(line(0.0, 9.0))
     guard.check()
     assert last(node) == (0.5, 0, 0.2, 0.1)
     guard.take_prediction(line(0.1, 0.7))
     guard.check()
     assert last(node)[0] < 0.1
-    assert node.published["/why"][-1]["data"] == "peer: r2 is 0.70 m away"
+    assert node.published["/guard"][-1]["data"] == "peer: r2 is 0.70 m away"
 
 
 def test_a_sideways_command_is_guarded_and_nan_stops(guarded) -> None:
@@ -130,7 +130,7 @@ def test_a_command_keeps_its_time_and_its_frame(tmp_path: Path, stamp, frame, se
     guard.check()
     sent = node.published["/cmd_vel"][-1]
     assert (sent["twist"]["linear"]["x"], seconds(sent)) == ((0.5, sent_stamp) if sent_stamp else (0.0, 100.0))
-    assert why in node.published["/why"][-1]["data"]
+    assert why in node.published["/guard"][-1]["data"]
 
 
 @pytest.mark.parametrize("controller", [TWIST, STAMPED])
@@ -179,3 +179,65 @@ def test_the_bridge_offers_the_topics(tmp_path: Path) -> None:
 def test_options_that_would_guard_nothing_are_refused(tmp_path: Path, options: dict, error: str) -> None:
     with pytest.raises(ConfigurationError, match=error):
         settings_of(tmp_path, **options)
+
+
+def goal(x: float, y: float, frame: str) -> object:
+    values = {"header.frame_id": frame, "pose.position.x": x, "pose.position.y": y}
+    return message(TYPES, "geometry_msgs/msg/PoseStamped", values)
+
+
+def test_a_goal_in_the_robots_frame_stays_where_it_was_set(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(report_of("r1", 0.0, {}))
+    node.deliver("/goal", goal(2.0, 0.0, "base_link"))
+    driven = 0.0
+    for k in range(1, 100):
+        speed = last(node)[0]
+        driven += 0.1 * speed
+        guard.take_update(report_of("r1", k / 10, {}, twist=(speed, 0.0, 0.0)))
+        guard.check()
+    assert driven == pytest.approx(2.0, abs=0.1)
+    assert [node.published["/progress"][k]["data"] for k in (0, -1)] == ["driving", "arrived"]
+
+
+def test_a_command_cancels_the_goal(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    guard.check()
+    node.deliver("/goal", goal(-2.0, 0.0, "r2"))
+    assert last(node)[0] > 0.0
+    node.deliver("/wanted", twist(0.0))
+    guard.check()
+    assert last(node) == (0, 0, 0, 0)
+    assert node.published["/progress"][-1]["data"] == ""
+
+
+def test_a_robot_that_is_picked_up_drops_its_goal(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/goal", goal(2.0, 0.0, "base_link"))
+    guard.take_update(replace(line(0.1, 9.0), permit=Permit(StopReason.CARRIED, "", None, 9.0, None, (), False)))
+    guard.check()
+    guard.take_update(line(0.2, 9.0))
+    guard.check()
+    assert last(node) == (0, 0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("x", "frame", "word"), [(1.0, "mop", "frame 'mop'"), (1.0, "", "frame"), (nan, "r2", "finite")]
+)
+def test_a_bad_goal_stops_the_robot_and_says_why(guarded, x: float, frame: str, word: str) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/goal", goal(2.0, 0.0, "base_link"))
+    node.deliver("/goal", goal(x, 0.0, frame))
+    assert last(node) == (0, 0, 0, 0)
+    assert word in node.published["/guard"][-1]["data"]
+
+
+def test_closing_stops_a_robot_that_has_a_goal(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    node.deliver("/goal", goal(2.0, 0.0, "base_link"))
+    guard.close()
+    assert last(node) == (0, 0, 0, 0)

@@ -8,9 +8,10 @@ import yaml
 
 from dgorl import Configuration, PeerEstimate, PeerHypothesis, Status, se2
 from dgorl.estimate import NO_DATA_ESTIMATE
+from dgorl.guard.peer_list import PeerList
 from dgorl.live.ros2 import obstacles
-from dgorl.live.ros2.lost_peers import LostPeers
 from tests.docs.pages import BLOCK, ROOT
+from tests.support.guard_estimates import estimate_of
 
 CELL_M = 0.05
 
@@ -58,11 +59,16 @@ def test_a_cloud_that_would_be_too_large_keeps_its_outlines() -> None:
     assert all(nearest(points, 4 + 2.7 * np.cos(a), 2.7 * np.sin(a)) < 0.15 for a in np.linspace(-1.5, 1.5, 20))
 
 
+def place(known: PeerList, stamp: float, x: float, peer: PeerEstimate) -> list[PeerEstimate]:
+    known.take(estimate_of(stamp, {"r2": peer}), (x, 0.0, 0.0))
+    return [each for _, each in obstacles.place_peers(known, {"r2": peer})]
+
+
 def test_a_silent_peer_keeps_a_bounded_region_at_its_last_place_until_it_returns() -> None:
-    lost = LostPeers()
+    known = PeerList(lambda *_: 0.5)
 
     def points_at(stamp: float, peer: PeerEstimate, x: float = 0.0) -> np.ndarray:
-        return obstacles.obstacle_points(lost.obstacles(stamp, (x, 0.0, 0.0), {"r2": peer}), 0.3) + np.array([x, 0.0])
+        return obstacles.obstacle_points(place(known, stamp, x, peer), 0.3) + np.array([x, 0.0])
 
     points_at(10.0, tracked(3.0, 0.0, 0.1, 0.1))
     predicted = replace(tracked(6.0, 0.0, 4.0, 4.0), status=Status.UNOBSERVABLE, age=8.0)
@@ -74,10 +80,10 @@ def test_a_silent_peer_keeps_a_bounded_region_at_its_last_place_until_it_returns
 
 
 def test_a_robot_without_odometry_is_not_lost_while_its_ranges_locate_it() -> None:
-    lost = LostPeers()
+    known = PeerList(lambda *_: 0.5)
     for k in range(10):
         peer = PeerEstimate(np.array([3.0, k, 0.0]), 0.01 * np.eye(3), Status.POSITION, 1.0, k, measurement_age=0.1)
-        assert lost.obstacles(100.0 + k, (0.0, 0.0, 0.0), {"r2": peer}) == [peer]
+        assert place(known, 100.0 + k, 0.0, peer) == [peer]
 
 
 @pytest.mark.parametrize(("pitch_deg", "z"), [(0.5, 0.0), (-30.0, 0.0), (30.0, -3.0)])

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from dgorl.body_settings import declared_type, find_fastest_speed
 from dgorl.configuration import Correction, SensorName
 from dgorl.estimator.sensors.models import Parameter
-from dgorl.estimator.sensors.odometry import declared_type
 from dgorl.io.dates import date_suffix
 from dgorl.measurements import Displacement, Measurement
 from dgorl.tools.diagnostics.conventions import Axis
@@ -315,7 +315,7 @@ def raised_antenna(streams: Streams, name: str, likely_m: float = 1.6) -> Repair
 
 def _speed_limit(streams: Streams, speed: float) -> Repair:
     """Return the repair that takes the speed as real. It is of the same kind as the scales, which are its rivals."""
-    limit = streams.configuration.motion.maximum_speed
+    limit = find_fastest_speed(streams.configuration)
     what = f"the robots drive at up to {speed:.2g} m/s, but `motion.maximum_speed` is {limit:g}"
     verdict = Verdict(f"{what}, so their odometry is left out", "state their top speed")
     return _fixed("speed", (), Change(maximum_speeds=(speed,)), verdict, When.CLUE)
@@ -457,7 +457,7 @@ def _scales(streams: Streams, robot: str | None) -> Iterator[Repair]:
     if (usual := clues.top_speed(streams, None)) > 0 < speed and abs(log(usual / speed)) > log(4):
         factors.append(usual / speed)
     starts = [(log(f),) for f in (1.45, 0.7, 0.47, 0.29, 0.18, 2.1, 3.28, *factors)]
-    when = When.ALWAYS if speed > 2 * streams.configuration.motion.maximum_speed else When.STRAIN
+    when = When.ALWAYS if speed > 2 * find_fastest_speed(streams.configuration) else When.STRAIN
     hints, probe = (("speed_scale", 1.0),), "a wrong scale of the speed" * (robot is not None)
     yield Repair("speed", _only(robot), scale_speed, describe_speed, starts, (0.15,), when, hints, probe)
     if turning:

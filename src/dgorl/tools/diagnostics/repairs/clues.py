@@ -6,6 +6,7 @@ from itertools import combinations
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
+from dgorl.body_settings import find_fastest_speed
 from dgorl.estimator.times import MAX_ODOMETRY_GAP_S
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
@@ -64,7 +65,7 @@ def rejected_speed(streams: Streams) -> float | None:
     """Return the team's top speed in m/s, if the estimator takes a robot's ordinary odometry for jumps."""
     speeds = (np.percentile(w.rates(np.abs(w.move)), _TOP_PERCENTILE) for w in streams.wheels.values())
     top = float(max(speeds, default=0.0))
-    return top if top > JUMP_FACTOR * streams.configuration.motion.maximum_speed else None
+    return top if top > JUMP_FACTOR * find_fastest_speed(streams.configuration) else None
 
 
 def longest_gaps(streams: Streams, robot: str) -> list[tuple[float, float]]:
