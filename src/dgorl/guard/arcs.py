@@ -2,7 +2,7 @@
 
 from cmath import phase
 from math import copysign, inf, pi, sin, tau
-from typing import override
+from typing import Self, override
 
 import numpy as np
 
@@ -20,14 +20,16 @@ _FIRST_ARCS = [(0.0, 0.0)] + [
 _STEERINGS, _LEGS = np.array(_FIRST_ARCS).T
 """The share of the largest curvature of each first arc, and its signed length. The direct path has none."""
 _SIDES = np.array([[1.0], [-1.0]])
+_LEAD_RAD = 0.3
+"""The first part of the direct path leads at most this far from the car's heading."""
 _ROOMY = 1.1
 """A car reverses until its goal is outside this multiple of its turning circle, so that it need not do so again."""
 
 
 class Arcs(Gait):
-    """The gait of a car with a least turning ``radius`` in meters. It may reverse to a goal that it cannot turn to."""
+    """The gait of a car with a least turning ``radius`` in meters."""
 
-    def __init__(self, route: Route, radius: float, turn_rate: float, *, may_reverse: bool, is_diverted: bool) -> None:
+    def __init__(self, route: Route, radius: float, turn_rate: float, *, may_reverse: bool) -> None:
         self.route = route
         self._radius = radius
         self._turn_rate = turn_rate
@@ -37,11 +39,23 @@ class Arcs(Gait):
         self.is_backward = _LEGS < 0
         self.starts: Array = pi * self.is_backward
         self.directions: Array = np.angle(self._ends)
-        self.directions[0] = min(max(route.course, -LEGS_M[0] / 2), LEGS_M[0] / 2)
+        self.directions[0] = min(max(route.course, -_LEAD_RAD), _LEAD_RAD)
         self.sides: Array = np.sign(_STEERINGS * _LEGS)
-        needs_room = is_inside_turn(route.goal, radius * (_ROOMY if is_diverted else 1.0))
         self.is_possible = ~self.is_backward | may_reverse
-        self.is_possible[0] = not needs_room
+
+    @classmethod
+    def steered(cls, route: Route, radius: float, turn_rate: float, *, may_reverse: bool) -> Self:
+        """Return the gait of a car whose goal is only inferred. That is taken to lie beyond its turning circles."""
+        goal = route.goal * max(2 * _ROOMY * radius / abs(route.goal), 1.0)
+        return cls(route._replace(goal=goal), radius, turn_rate, may_reverse=may_reverse)
+
+    def make_room(self, *, can_reverse: bool, is_diverted: bool) -> None:
+        """Rule out the direct path if the car cannot turn to its goal, or if it can back up to it instead."""
+        goal = self.route.goal
+        is_close_behind = can_reverse and abs(goal) < self._radius and goal.real < 0
+        if is_close_behind or _is_inside_turn(goal, self._radius * (_ROOMY if is_diverted else 1.0)):
+            self.is_possible |= can_reverse
+            self.is_possible[0] = False
 
     @override
     def draw_direct(self) -> Vectors:
@@ -88,7 +102,7 @@ class Arcs(Gait):
         return paths, np.abs(legs) + rests[better]
 
 
-def is_inside_turn(goal: complex, radius: float) -> bool:
+def _is_inside_turn(goal: complex, radius: float) -> bool:
     """Return whether a goal lies inside one of the two circles on which a car turns most tightly."""
     return abs(complex(goal.real, abs(goal.imag) - radius)) < radius - TUNING.arrival_m / 2
 

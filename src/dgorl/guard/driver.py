@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.guard.arcs import Arcs, is_inside_turn
+from dgorl.guard.arcs import Arcs
 from dgorl.guard.gaits import Gait, Lines, Route, find_planning_speed
 from dgorl.guard.intent import Carrot, Intent
 from dgorl.guard.intervention import Intervention
@@ -62,8 +62,7 @@ class Driver:
         may_reverse = reversing.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
         gait: Gait
         if radius := scene.body.turning_radius:
-            route = route._replace(goal=route.goal * max(2.5 * radius / abs(route.goal), 1.0))
-            gait = Arcs(route, radius, scene.turn_rate, may_reverse=may_reverse, is_diverted=False)
+            gait = Arcs.steered(route, radius, scene.turn_rate, may_reverse=may_reverse)
         else:
             gait = Lines.steered(route, scene.turn_rate, may_reverse=may_reverse)
         choice = self._plan(scene, gait, axis)
@@ -83,17 +82,14 @@ class Driver:
         if not speed:
             return 0.0, 0.0
         axis = rect(1.0, response.find_pending_turn())
-        goal = self._carrot.steady(goal, scene, is_diverted=self._planner.is_diverted)
+        goal = self._carrot.steady(goal, scene, is_diverted=self._planner.is_on_detour)
         route = Route(goal / axis, phase(goal / axis), find_planning_speed(speed))
         can_reverse = response.backward.allows(scene.permitted_speed)
         may_reverse = can_reverse and self.stalled_s > TUNING.stalled_s
         gait: Gait
         if radius := scene.body.turning_radius:
-            is_diverted = self._planner.is_diverted
-            is_near = abs(goal) < radius and goal.real < 0
-            may_reverse |= can_reverse and (is_near or is_inside_turn(goal, 1.2 * radius))
-            gait = Arcs(route, radius, scene.turn_rate, may_reverse=may_reverse, is_diverted=is_diverted)
-            gait.is_possible[0] &= not (is_near and can_reverse)
+            gait = arcs = Arcs(route, radius, scene.turn_rate, may_reverse=may_reverse)
+            arcs.make_room(can_reverse=can_reverse, is_diverted=self._planner.is_diverted)
         else:
             gait = Lines.turning(route, scene.turn_rate, may_reverse=may_reverse)
         choice = self._plan(scene, gait, axis)

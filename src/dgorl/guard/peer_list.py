@@ -3,11 +3,11 @@
 The guard, the drive permit and the obstacles for Nav2 all read it.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from math import inf
 from typing import NamedTuple
 
-from dgorl.body import look_up
+from dgorl.body import Body, look_up
 from dgorl.estimate import Estimate, FreshData, PeerEstimate, ReasonCode
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.peer_record import PeerRecord, Step
@@ -35,6 +35,7 @@ class PeerList:
         self._contact = contact
         self.trail = Trail()
         self.records: dict[str, PeerRecord] = {}
+        self._bodies: Mapping[str, Body] = {}
 
     def take(
         self, estimate: Estimate, T_odom_ego: tuple[float, float, float] | None = None, twist: Twist | None = None
@@ -55,6 +56,11 @@ class PeerList:
                 self.records.pop(name, None)
             elif name not in self.records and name != WORLD:
                 self.records[name] = PeerRecord(name, look_up(estimate.bodies, name), self._contact(estimate, name))
+        if estimate.bodies != self._bodies:  # An agent has reloaded its team file.
+            self._bodies = estimate.bodies
+            for name, record in self.records.items():
+                record.body = look_up(estimate.bodies, name)
+                record.contact = self._contact(estimate, name)
         for name, record in self.records.items():
             record.take(estimate.peers.get(name), estimate.fresh.get(name, _NOTHING), step)
         return step

@@ -49,6 +49,11 @@ class Planner:
         """Whether the direct path was not free at the last choice."""
         return self._last is not None
 
+    @property
+    def is_on_detour(self) -> bool:
+        """Whether that choice was another path."""
+        return self._last is not None and not self._is_direct
+
     def reset(self) -> None:
         """End the present detour."""
         self._last = None

@@ -19,8 +19,8 @@ class GuardTuning:
     """With older odometry, the commands say more about the robot's present motion."""
     reaction_s: float = 0.3
     """The least time from a measurement until the wheels respond, for an estimate without any age."""
-    harmless_speed: float = HARMLESS_SPEED
-    """The speed in m/s wherever something may be, although nothing is known to be there."""
+    harmless_speed: float = HARMLESS_SPEED - 0.02
+    """The speed in m/s wherever something may be. It is harmless even if the base drives 15 % too fast."""
     first_ranges_s: float = 3.0
     """The robot has that speed for this long after its start, unless it has ranges to all members by then."""
 

@@ -142,3 +142,13 @@ def test_a_robot_does_not_drive_for_an_unknown_frame():
 def test_an_argument_of_the_wrong_type_is_named(name, value):
     with pytest.raises(TypeError, match=f"{name} must be"):
         Guard().go_to(estimate_of(), **{"x": 1.0, "y": 0.0, "speed": 0.5, name: value})
+
+
+def test_a_robot_whose_goal_runs_ahead_on_a_line_passes_a_wide_obstacle_on_that_line():
+    guard, base = Guard(peer_radius=1.0), Base()
+    for _ in range(250):
+        carrot = base.see(base.position.real + 0.4)
+        goal = 2.0 * carrot / abs(carrot)
+        base.step(*guard.go_to(base.estimate({"r2": base.track(3 + 0j)}), goal.real, goal.imag, 0.5))
+    assert base.position.real > 5.0, "it is past the peer"
+    assert abs(base.position.imag) < 0.1

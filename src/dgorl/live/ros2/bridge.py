@@ -54,7 +54,10 @@ class Bridge:
         try:
             self._outputs = Outputs(settings, node, self._inputs)
             if settings.guard is not None:
-                self._guard = CommandGuard(settings, settings.guard, node, self._outputs.prefix, subscribe_early)
+                self._guard = guard = CommandGuard(
+                    settings, settings.guard, node, self._outputs.prefix, subscribe_early
+                )
+                self._inputs.lifts.listeners.append(lambda _: guard.cancel_goal())
         except RuntimeError as error:
             raise DgorlError(f"cannot create the output topics: {error}") from error
 

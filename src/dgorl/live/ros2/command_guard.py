@@ -6,13 +6,14 @@ import time
 from math import inf, isfinite
 
 from dgorl.body_settings import body_of
+from dgorl.drive_permit import StopReason
 from dgorl.estimate import Estimate
 from dgorl.guard.guard import Guard
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.io.text import printable
 from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
-from dgorl.live.ros2.goal_topic import Goal, GoalTopic, is_void
+from dgorl.live.ros2.goal_topic import Goal, GoalTopic
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings
 from dgorl.live.telemetry.report import Prediction, Report, read_output
@@ -90,6 +91,12 @@ class CommandGuard:
             if was_driving:
                 self._publish(velocity, why)
 
+    def cancel_goal(self) -> None:
+        """End the robot's goal, so that it does not set off in somebody's hands. The next check sends the stop."""
+        with self._lock:
+            if self._goal is not None:
+                self._replace_goal(None)
+
     def close(self) -> None:
         """Stop the robot if it follows a command or a goal, and pass on no other."""
         with self._lock:
@@ -102,12 +109,15 @@ class CommandGuard:
     def _is_driving(self) -> bool:
         return self._wanted is not None or self._goal is not None
 
+    def _replace_goal(self, goal: Goal | None) -> None:
+        self._goal = goal
+        self._wanted = Command(_STOP, self._now())  # It has expired, so it gives one stop unless there is a goal.
+        self._expires_at = -inf
+
     def _take_goal(self, goal: Goal | Intervention) -> None:
         with self._lock:
-            self._goal = goal if isinstance(goal, Goal) else None
+            self._replace_goal(goal if isinstance(goal, Goal) else None)
             self._refusal = None if isinstance(goal, Goal) else goal
-            self._wanted = Command(_STOP, self._now())
-            self._expires_at = -inf
         if isinstance(goal, Intervention):
             log.warning("a goal stops the robot", extra={"fields": {"why": goal.reason}})
         self._check_at_once()
@@ -133,8 +143,8 @@ class CommandGuard:
     def _steer(self, estimate: Estimate | None) -> Velocity:
         if estimate is not None:
             self._goals.follow(estimate)
-        if is_void(estimate):
-            self._goal = None
+            if estimate.permit is not None and estimate.permit.stop_reason is StopReason.CARRIED:
+                self._goal = None
         if self._goal is None:
             return self._filter(estimate, _STOP if self._wanted is None else self._wanted.velocity)
         point = self._goals.locate(self._goal)

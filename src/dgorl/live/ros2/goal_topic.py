@@ -5,7 +5,6 @@ from collections.abc import Callable
 from math import inf, isfinite
 from typing import NamedTuple
 
-from dgorl.drive_permit import StopReason
 from dgorl.estimate import Estimate
 from dgorl.guard.goals import TEAM
 from dgorl.guard.intervention import Intervention, InterventionCause
@@ -41,7 +40,7 @@ class GoalTopic:
         self._own_frames = find_own_frames(settings) - {""}
         self._peers = set(settings.peers)
         self._trail = Trail()
-        node.subscribe(topic, GOAL, self._receive, False)
+        node.subscribe(topic, GOAL, self._receive, False, reliable=True)
 
     def follow(self, estimate: Estimate) -> None:
         """Follow the robot's motion, so that a goal stays where it was set."""
@@ -79,9 +78,3 @@ class GoalTopic:
         known = f"{frames.team}, {frames.base_of(self._settings.robot)} or the name of a peer"
         reason = f"the goal is in the frame '{printable(frame)}'; give it in {known}"
         return Intervention(InterventionCause.INVALID_COMMAND, reason)
-
-
-def is_void(estimate: Estimate | None) -> bool:
-    """Return whether a robot has been picked up, so that it must not resume its goal when it is put down."""
-    permit = None if estimate is None else estimate.permit
-    return permit is not None and permit.stop_reason in (StopReason.CARRIED, StopReason.MOVED)

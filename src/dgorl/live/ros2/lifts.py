@@ -32,7 +32,7 @@ class LiveLifts:
     """
 
     def __init__(self, settings: BridgeSettings, send_line: Callable[[bytes], None]) -> None:
-        self.on_change: Callable[[Change], None] = lambda _: None
+        self.listeners: list[Callable[[Change], None]] = []
         self.flight = FlightCheck()
         self._now = settings.now
         self._send_line = send_line
@@ -66,5 +66,6 @@ class LiveLifts:
         for change in changes:
             level = logging.INFO if change.cause is LiftCause.OPERATOR else logging.WARNING
             log.log(level, _EXPLANATIONS[change.cause, change.is_carried])
-            self.on_change(change)
+            for listener in self.listeners:
+                listener(change)
             self._send_line(line_of(Carried(change.stamp) if change.is_carried else Moved(change.stamp)))

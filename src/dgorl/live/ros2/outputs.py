@@ -56,7 +56,7 @@ class Outputs:
         self.map_outputs: MapOutputs | None = None
         if settings.is_localizer:
             self.map_outputs = MapOutputs(settings, node, inputs, self.team_transform, self.prefix)
-        inputs.lifts.on_change = self._note_kidnapping
+        inputs.lifts.listeners.append(self._note_kidnapping)
 
     def publish_estimate(self, report: Report) -> None:
         """Publish all messages that follow from one estimate."""

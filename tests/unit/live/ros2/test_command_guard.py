@@ -241,3 +241,19 @@ def test_closing_stops_a_robot_that_has_a_goal(guarded) -> None:
     node.deliver("/goal", goal(2.0, 0.0, "base_link"))
     guard.close()
     assert last(node) == (0, 0, 0, 0)
+
+
+def test_the_service_moved_ends_the_goal(tmp_path: Path) -> None:
+    node = FakeNode({})
+    with closing(
+        Bridge(
+            replace(settings_of(tmp_path, guard="wanted"), now=lambda: 0.0), node, lambda _: None, subscribe_early=True
+        )
+    ) as bridge:
+        bridge.publish_report(line(0.0, 9.0), b"")
+        node.deliver("/dgorl/r1/goal", goal(2.0, 0.0, "base_link"))
+        assert last(node)[0] > 0.0
+        node.callbacks["/dgorl/r1/moved"](b"")
+        bridge._guard.check()
+        assert last(node) == (0, 0, 0, 0)
+        assert node.published["/dgorl/r1/progress"][-1]["data"] == ""
