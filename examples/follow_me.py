@@ -6,10 +6,11 @@ python follow_me.py [--seed 0]
 import argparse
 from math import cos, dist
 
-from dgorl import ClosedLoop, Configuration, Estimate, Guard, Motion, Person
+from dgorl import ClosedLoop, Configuration, Estimate, Guard, Person
 
 ANTENNAS = {"front": (0.35, 0.0, 0.5), "left": (-0.175, 0.3, 0.5), "right": (-0.175, -0.3, 0.5)}
 TAG_HEIGHT_M, DISTANCE_M, TOP_SPEED, TOP_TURN_RATE = 1.3, 2.0, 1.6, 1.5
+BODIES = {"robot": {"radius": 0.4, "speed": TOP_SPEED, "deceleration": 2.0}, "person": {"radius": 0.3}}
 WIDEST_SIGMA_RAD = 0.8
 """Up to this standard deviation, driving along the bearing leads closer, even if the person is not located."""
 OLDEST_S = 1.0
@@ -35,12 +36,12 @@ def main() -> None:
     antennas = {"robot": ANTENNAS, "person": (0.0, 0.0, TAG_HEIGHT_M)}
     loop = ClosedLoop(
         {"robot": (0.0, 0.0, 0.0)},
-        Configuration(antennas=antennas, motion=Motion(maximum_speed=TOP_SPEED), period=0.2),
+        Configuration(antennas=antennas, bodies=BODIES, period=0.2),
         seed=parser.parse_args().seed,
         range_sigma=0.05,
         people={"person": Person(route, speed=1.2, starts_after=7.0, silent_after=50.0)},
     )
-    guard = Guard(radius=0.4, deceleration=2.0, peer_radius=0.3)
+    guard = Guard()
     for step in loop.run(lambda estimate: guard.filter(estimate, *follow(estimate)), seconds=60.0):
         if step.stamp % 10 == 0:
             person = step.estimates["robot"]["person"]
