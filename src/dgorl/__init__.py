@@ -77,6 +77,7 @@ if TYPE_CHECKING:
     from dgorl.replay import Replay, Tick, localize
     from dgorl.sensing.kinds import relative_position
     from dgorl.simulation.closed_loop import ClosedLoop, LoopStep
+    from dgorl.simulation.localization import SimulatedLocalization
     from dgorl.simulation.people import Person
     from dgorl.simulation.recording import simulate
     from dgorl.simulation.scenario import Scenario
@@ -154,6 +155,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Replay",
     "Rssi",
     "Scenario",
+    "SimulatedLocalization",
     "Smoothed",
     "Status",
     "StatusLimits",
@@ -211,6 +213,7 @@ _MODULES = {
     "recording": ("Recording", "record"),
     "replay": ("Replay", "Tick", "localize"),
     "simulation.closed_loop": ("ClosedLoop", "LoopStep"),
+    "simulation.localization": ("SimulatedLocalization",),
     "simulation.people": ("Person",),
     "simulation.recording": ("simulate",),
     "simulation.scenario": ("Scenario",),

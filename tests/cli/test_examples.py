@@ -95,7 +95,8 @@ def test_the_formation_example_assembles_its_triangle():
 @pytest.mark.slow
 def test_the_follow_me_example_follows_and_stops():
     *following, lost = program("follow_me.py").splitlines()
-    assert all(re.search(r"position \(tag\), [23]\.\d m away, the robot drives", line) for line in following)
+    # With realistic radios, the person is located only about two thirds of the time. The example steers without that.
+    assert all(re.search(r", [23]\.\d m away, the robot drives", line) for line in following)
     assert len(following) == 5
     assert lost.endswith("the robot stops")
 
@@ -108,3 +109,12 @@ def test_the_notebook_shows_maps():
     outputs = {cell.id: cell.outputs for cell in notebook.cells if cell.cell_type == "code"}
     assert all("image/png" in outputs[name][0].data for name in ("map-early", "map-late"))
     assert "'r4': ('tracked'" in outputs["numbers"][0].data["text/plain"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("options", "largest_m"), [((), 1.0), (("--perfect",), 0.1)])
+def test_the_triangle_forms_in_another_simulator(options, largest_m):
+    pytest.importorskip("irsim")
+    found = re.findall(r"is (\S+) m from its slot, and has touched: False", program("in_irsim.py", *options))
+    assert len(found) == 2
+    assert max(map(float, found)) < largest_m

@@ -15,8 +15,10 @@ from dgorl.runtime.pickles import restorable
 from dgorl.se2 import Array
 from dgorl.simulation.computers import Computers
 from dgorl.simulation.loop_world import World
+from dgorl.simulation.perfect import PerfectEstimates
 from dgorl.simulation.rehearsal import Rehearsal
 from dgorl.simulation.saving import save_simulated
+from dgorl.simulation.true_motion import TrueMotion
 
 Controller = Callable[[Estimate], Sequence[float]]
 """A function that returns the command (v, omega), in m/s and rad/s, for the robot whose estimate it is given.
@@ -81,16 +83,21 @@ class ClosedLoop(World):
                 save_simulated(recorded, Path(log), rehearsal.models.site_map)
 
     def _steer(self, rehearsal: Rehearsal, controllers: Mapping[str, Controller], seconds: float) -> Iterator[LoopStep]:
-        computers = Computers(self)
+        source = PerfectEstimates(self) if self.perfect else Computers(self)
+        motion = TrueMotion(self)
         robots = rehearsal.robots
         answers: dict[str, tuple[float, ...]] = {}
         for k in count(1):
             before, now = (k - 1) / self.rate, k / self.rate
             if now > seconds:
                 return
-            estimates = computers.estimate(before, now, rehearsal.step(answers, before, now))
+            measurements = rehearsal.step(answers, before, now)
+            if isinstance(source, PerfectEstimates):
+                estimates = source.estimate(before, now, robots.truth, motion.advance(robots.truth))
+            else:
+                estimates = source.estimate(before, now, measurements)
             answers = {name: ask(controllers[name], estimate) for name, estimate in estimates.items()}
-            yield LoopStep(now, robots.truth, estimates, answers, computers.is_update, robots.contacts, robots.touching)
+            yield LoopStep(now, robots.truth, estimates, answers, source.is_update, robots.contacts, robots.touching)
 
 
 def ask(controller: Controller, estimate: Estimate) -> tuple[float, ...]:

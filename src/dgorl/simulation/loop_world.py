@@ -67,6 +67,8 @@ class World:
     """Whether an operator gives each robot its initial pose, so that the team has a world frame."""
     ideal_radios: bool = False
     """Whether ranges have only white noise. Otherwise they have the offsets, slow errors and outliers of real ones."""
+    perfect: bool = False
+    """Whether the controllers get the true poses as their estimates. The estimator then does not run."""
 
     def __post_init__(self) -> None:
         size_limits.ROBOTS.check(len(self.starts), "starts", "simulate fewer robots")
@@ -91,6 +93,7 @@ class World:
             "wheels must be a Wheels, as Wheels(acceleration=1.0)": isinstance(self.wheels, Wheels | None),
             "walls must be light or heavy": self.walls in get_args(WallKind),
             "ideal_radios must be True or False": isinstance(self.ideal_radios, bool | np.bool_),
+            "perfect must be True or False": isinstance(self.perfect, bool | np.bool_),
             "troubles must be a list of troubles, such as PowerLoss": isinstance(self.troubles, Sequence)
             and all(isinstance(each, Trouble) for each in self.troubles),
         }

@@ -43,6 +43,8 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
     size_limits.FLEET_ROBOTS.check(len(loop.starts), "starts", "rehearse a team of this size with ClosedLoop.run")
     if any(isinstance(each, Outage) for each in loop.troubles):
         raise ConfigurationError("live agents on one computer have no outage; rehearse that with ClosedLoop.run")
+    if loop.perfect:
+        raise ConfigurationError("live agents give no perfect estimates; rehearse that with ClosedLoop.run")
     rehearsal = Rehearsal(loop)
     names = sorted(loop.starts)
     with ExitStack() as stack:
