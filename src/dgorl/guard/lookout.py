@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 
 from dgorl.body import USUAL_RADIUS_M, Body, look_up
-from dgorl.drive_permit import Permit, StopReason
+from dgorl.drive_permit import HARMLESS_SPEED, Permit, StopReason
 from dgorl.errors import expect
 from dgorl.estimate import Estimate
 from dgorl.guard.boundary import Boundary
@@ -20,6 +20,7 @@ from dgorl.guard.response import Response
 from dgorl.guard.surroundings import Surroundings
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
+from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.se2 import Array
 
 _NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
@@ -99,6 +100,8 @@ class Lookout:
         self._overrides = overrides
         self._boundary = boundary
         self._had_walls = False
+        self._has_margin = True
+        """A permit's margin knows no slow base. So the guard has its own, unless the user has relaxed the permit's."""
         self._robot: str | None = None
         self._stamp = -inf
         self._first_seen_at = 0.0
@@ -196,7 +199,8 @@ class Lookout:
         own = estimate.team_pose
         if own is None or own.frame != WORLD:
             return [], [Caution(0.0, _LOST_AMONG_WALLS)]
-        return [find_walls(estimate, own, radius)] if estimate.walls else [], []
+        self._has_margin &= not _is_relaxed(estimate.permit)
+        return [find_walls(estimate, own, radius, has_margin=self._has_margin)] if estimate.walls else [], []
 
 
 def check_estimate(estimate: Estimate) -> None:
@@ -212,3 +216,10 @@ def _explain_age(age: float) -> Intervention:
 
 def _demands_stop(permit: Permit) -> bool:
     return not permit.may_drive and (permit.has_world_frame or permit.stop_reason in _WITHOUT_WORLD_POSE)
+
+
+def _is_relaxed(permit: Permit | None) -> bool:
+    """Return whether a permit allows more than the harmless speed at a small margin."""
+    if permit is None or permit.margin is None or permit.margin >= LEAST_MARGIN:
+        return False
+    return permit.speed_limit is None or permit.speed_limit > HARMLESS_SPEED

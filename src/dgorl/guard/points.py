@@ -46,12 +46,12 @@ class Points(NamedTuple):
         return limits
 
 
-def find_walls(estimate: Estimate, own: TeamPose, radius: float) -> Points:
-    """Return the walls of an estimate for a robot with this world pose and radius."""
+def find_walls(estimate: Estimate, own: TeamPose, radius: float, *, has_margin: bool) -> Points:
+    """Return the walls of an estimate for a robot with this world pose and radius, with or without its margin."""
     x, y, heading = own.pose.tolist()
     offsets = np.array(estimate.walls) - (x, y)
     doubts = None
-    if estimate.permit is None:  # A permit has this limit already, unless its user has chosen otherwise.
+    if has_margin:
         directions = offsets / (np.hypot(*offsets.T)[:, None] + 1e-9)
         doubts = LEAST_MARGIN * np.sqrt(np.abs((directions @ own.covariance[:2, :2] * directions).sum(axis=1)))
     positions = (offsets[:, 0] + 1j * offsets[:, 1]) * rect(1.0, -heading)

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from benchmarks.troubled_teams import STUCK_M, run_troubled_team
 
-from dgorl import Configuration, FreshData, Guard, Localizer, Odometry, Range
+from dgorl import Configuration, FreshData, Guard, Localizer, Odometry, Permit, Range, StopReason
 from dgorl.estimate import NO_DATA_ESTIMATE
 from dgorl.guard.blockage import Blockage
 from dgorl.guard.response import Response
@@ -162,3 +162,10 @@ def test_late_odometry_does_not_turn_the_place_of_a_silent_peer():
         steer(guard, base, base.estimate({"r2": NO_DATA_ESTIMATE}), 4 + 0j)
         closest = min(closest, abs(base.position - 2))
     assert closest > 0.4
+
+
+@pytest.mark.parametrize(("margin", "is_slowed"), [(4.0, True), (1.0, False)], ids=["default", "ignored by the user"])
+def test_a_slow_base_brakes_for_the_margin_of_a_wall_before_its_permit_does(margin, is_slowed):
+    estimate = Base().estimate(walls=((1.2, 0.0),), permit=Permit(StopReason.NONE, "", None, 9.0, margin, ()))
+    estimate = replace(estimate, team_pose=replace(estimate.team_pose, covariance=0.3**2 * np.eye(3)))
+    assert (Guard().filter(estimate, 0.5, 0.0)[0] < 0.3) == is_slowed
