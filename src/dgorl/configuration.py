@@ -45,7 +45,7 @@ MAX_PRIOR = 1e50
 MAX_HEIGHT_SIGMA_M = 20.0
 """The largest prior σ of a height offset. The planar search cannot find robots whose levels differ by more."""
 _HEIGHT_SIGMA_RULE = f"give a standard deviation from 0 to {MAX_HEIGHT_SIGMA_M:g} meters, such as 1.5"
-LARGEST_BODY = {"radius": 5, "height": 20, "speed": 100, "turn_rate": 30, "deceleration": 30, "turning_radius": 100}
+LARGEST_BODY = {"radius": 5, "height": 20, "speed": 40, "turn_rate": 30, "deceleration": 30, "turning_radius": 20}
 """A larger value under ``bodies`` is in a wrong unit."""
 FIX_SETTINGS = ("docks", "origin", "origin_yaw", "gnss_antennas")
 """The settings that turn the names of docks and GNSS coordinates into fixes."""

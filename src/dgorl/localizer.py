@@ -297,7 +297,8 @@ class Team:
         return changed(estimate, faults=state.faults) if state.faults else estimate
 
     @cached_property
-    def _bodies(self) -> Mapping[str, Body]:
+    def bodies(self) -> Mapping[str, Body]:
+        """The size and the limits of the members, as each estimate has them."""
         return find_bodies(self.configuration)
 
     def _view(self, robot: str, state: TeamNow, now: float) -> Estimate:
@@ -311,7 +312,7 @@ class Team:
             estimate = changed(estimate, maneuvers={})  # Nothing is known to be safe while the robot's motion is not.
         if locate := prepare_world_position(self._among(state.members), state, estimate):
             estimate = defer(estimate, world_position=locate)
-        located = self._locate(state, changed(estimate, bodies=self._bodies), view.testimony)
+        located = self._locate(state, changed(estimate, bodies=self.bodies), view.testimony)
         if not self.frame.is_world(self.history.view, now):
             return located
         world = estimate.peers.get(WORLD)
@@ -551,7 +552,8 @@ class Localizer:
         _check_time(now)
         if self._predictor is None:
             graph = partial(optimized_graph, self.robot, None, None, {})
-            return Estimate(self.robot, now, {}, {}, graph, fresh={self.robot: FreshData()}).of_team(self.robots)
+            fresh = {self.robot: FreshData()}
+            return Estimate(self.robot, now, {}, {}, graph, fresh=fresh, bodies=self.team.bodies).of_team(self.robots)
         return self._predictor.predict(now)
 
     def sensor_faults(self) -> list[SensorFault]:

@@ -7,7 +7,7 @@ from typing import Self, override
 import numpy as np
 
 from dgorl.guard.gaits import LEGS_M, TIMES, Gait, Route, limit_speed
-from dgorl.guard.obstacles import Vectors
+from dgorl.guard.obstacles import Vectors, index_of
 from dgorl.guard.tuning import TUNING
 from dgorl.se2 import Array
 
@@ -70,6 +70,8 @@ class Arcs(Gait):
     def enter(self, path: int, speed: float, limits: Array) -> tuple[float, float]:
         curvature = float(self._curvatures[path]) if path else self._aim()
         speed = min(speed, self._turn_rate / abs(curvature) if curvature else inf)
+        # It cannot turn away on the spot, so it must also stop in time along its arc.
+        speed = min(speed, float(limits[index_of(self.directions[path])]))
         speed = limit_speed(speed, limits, is_backward=self.is_backward[path])
         return speed, speed * curvature
 

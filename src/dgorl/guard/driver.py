@@ -153,7 +153,7 @@ class Driver:
 
     def _note(self, scene: Scene, gait: Gait, choice: _Choice, advance: float, *, is_slowed: bool) -> None:
         """Note why the robot does not follow its wish, and whether it still advances, by a speed in m/s."""
-        is_hindered = bool(choice.path or is_slowed) and choice.rows is not _UNLIMITED
+        is_hindered = bool(is_slowed or (choice.path and gait.is_possible[0])) and choice.rows is not _UNLIMITED
         if is_hindered:
             self.intervention = scene.explain(int(choice.rows[:, index_of(gait.directions[0])].argmin()))
         is_stalled = is_hindered and advance < TUNING.creep_speed

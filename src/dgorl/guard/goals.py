@@ -55,8 +55,7 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
         return Goal((point - complex(x, y)) * rect(1.0, -heading), _find_sigma(own.covariance))
     peer = estimate.peers.get(frame)
     if peer is None:
-        reason = f"the frame {frame!r} is unknown; name `team`, `world` or a peer that has sent data"
-        return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
+        return _explain_unknown(frame)
     is_usable = peer.status is Status.TRACKED or (peer.status is Status.POSITION and not point)
     if not is_usable or peer.pose is None or peer.covariance is None:
         reason = f"the goal needs the {'pose' if point else 'position'} of {frame}, whose status is {peer.status}"
@@ -81,9 +80,16 @@ def locate_height(estimate: Estimate, z: float, frame: str | None) -> float | In
             return z - estimate.team_pose.z
         return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a height in the {frame} frame")
     peer = estimate.peers.get(frame)
-    if peer is None or peer.z is None or peer.age > TUNING.oldest_own_odometry_s:
+    if peer is None:
+        return _explain_unknown(frame)
+    if peer.z is None or peer.age > TUNING.oldest_own_odometry_s:
         return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a recent height of {frame}", frame)
     return z + peer.z
+
+
+def _explain_unknown(frame: str) -> Intervention:
+    reason = f"the frame {frame!r} is unknown; name `team`, `world` or a peer that has sent data"
+    return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
 
 
 class Arrival:
@@ -104,6 +110,8 @@ class Arrival:
         distance = abs(goal.position)
         self._follow(goal.position, scene)
         tolerance = TUNING.arrival_m + min(goal.sigma, TUNING.arrival_m) if self._stands else TUNING.arrival_m / 2
+        if scene.body.turning_radius:  # A small error to its side would cost a car a whole new approach.
+            tolerance *= 2
         if abs(goal.velocity) > TUNING.creep_speed:
             self._stands = False
             aim = goal.position + goal.velocity * TUNING.predicted_s

@@ -150,6 +150,12 @@ class Particles:
         chosen = order[np.minimum(self._weights[index][order].cumsum().searchsorted(SHARES), _N - 1)]
         return self._positions[index][chosen], self._headings[index][chosen] * self._rows[index].twist
 
+    def swing(self, sigma_rad: float) -> None:
+        """Turn the particles around the robot at random, because its own turn is uncertain by this much."""
+        turns = np.exp(1j * sigma_rad * self._noise.normal[self._draw()])
+        self._positions *= turns
+        self._headings *= turns
+
     def step(self, evidence: Sequence[Evidence], motion: complex, turn_rad: float, elapsed_s: float) -> list[Summary]:
         """Follow the robot's ``motion`` in meters, its turn and each peer's evidence. Return where these are."""
         for row in self._rows:

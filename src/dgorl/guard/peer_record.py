@@ -53,8 +53,9 @@ class PeerRecord:
     """Whether it is located now, by recent data."""
     location: Sighting | None = None
     """The last sighting at which it was."""
+    late_s: float = 0.0
     late_m: float = 0.0
-    """How far both robots may have traveled while the newest range was on its way."""
+    """For how long the newest range was on its way, and how far both robots may have traveled meanwhile."""
     late_center: complex = 0j
     """Where the robot was at that range, relative to where it was at its arrival."""
     ring_center: complex = 0j
@@ -124,7 +125,7 @@ class PeerRecord:
         if measured is not None:
             self.lever_arm = fresh.lever_arm
             own_motion, own_m = step.trail.since(ranges.stamp)
-            late_s = max(now - ranges.stamp - TUNING.cycle_s, 0.0)
+            self.late_s = late_s = max(now - ranges.stamp - TUNING.cycle_s, 0.0)
             self.unheard_m = late_s * (speed_share * self.body.speed if twist is None else speed)
             self.late_m = own_m + self.unheard_m if late_s else 0.0
             self.late_center = -own_motion if late_s else 0j

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
-from math import inf
+from math import inf, sqrt
 
 import numpy as np
 
@@ -71,6 +71,8 @@ class Surroundings:
         if names := list(self._particles.names):
             evidence = [records[name].evidence for name in names]
             elapsed_s = min(step.elapsed_s, TUNING.oldest_estimate_s)
+            if twist != estimate.twist:  # A base follows the turns of its commands only roughly.
+                self._particles.swing(TUNING.commanded_drift * sqrt(abs(twist[2]) * elapsed_s))
             summaries = self._particles.step(evidence, step.motion, twist[2] * elapsed_s, elapsed_s)
             for name, summary in zip(names, summaries, strict=True):
                 if (obstacle := self._follow(records[name], summary, now)) is not None:
@@ -171,11 +173,15 @@ class Surroundings:
             self._particles.start_on_ring(name, record.late_center, record.ranges.distance)
             watch.followed_at = now
             direction = axis = 0j
-        if (blamed := self._blame_own_motion(record, summary.distance)) is not None:
-            self._particles.start_on_ring(name, 0j, summary.distance, blamed)
         distance = min(summary.distance, record.ranges.present_distance - record.late_m)
+        # With late ranges, particles at a wrong bearing would take the robot's approach since then for a retreat.
+        trusted = min(summary.distance, record.ranges.distance - record.late_m) if record.late_m else summary.distance
+        if (blamed := self._blame_own_motion(record, trusted)) is not None:
+            self._particles.start_on_ring(name, 0j, summary.distance, blamed)
         contact = record.contact + record.lever_arm + record.blockage_m
-        top_speed = TUNING.passing_speed + TUNING.passing_gain * max(distance - contact - TUNING.least_gap_m, 0.0)
+        # Late ranges show a wrong step later, so a robot that lacks the bearing takes a smaller one.
+        top_speed = TUNING.passing_speed / (1.0 + record.late_s * (1.0 - abs(direction)))
+        top_speed += TUNING.passing_gain * max(distance - contact - TUNING.least_gap_m, 0.0)
         radius = contact + TUNING.range_margin_m
         cause = InterventionCause.UNLOCATED_PEER
         samples = partial(self._sample, name, max(distance, record.contact + TUNING.range_sigma_m))

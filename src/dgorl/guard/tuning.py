@@ -105,6 +105,8 @@ class GuardTuning:
     turn_scale_sigma: float = 0.03
     veer_sigma: float = 0.015
     """The robot's own heading errs by this share of its turns, and by this many radians per meter."""
+    commanded_drift: float = 0.3
+    """If only its commands tell its motion, that heading errs by this many radians per √rad."""
     ring_drift: float = 0.05
     """A silent peer's region widens by this share of the robot's travel, and at most by ``forgotten_sigma_m``."""
     fresh_share: float = 0.08

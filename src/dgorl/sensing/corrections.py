@@ -37,7 +37,7 @@ def describe_unknown_names(configuration: Configuration, robots: Iterable[str]) 
     named = [("corrections", name) for name in corrected_names(configuration)]
     devices = name_devices(configuration, known)
     named += [("devices", name) for name in configuration.devices if name not in devices]  # It has no `default`.
-    for setting in ("antennas", "odometry", "gnss_antennas"):
+    for setting in ("antennas", "odometry", "gnss_antennas", "bodies"):
         named += [(setting, name) for name in getattr(configuration, setting) if name != "default"]
     for setting, name in named:
         if name not in known:

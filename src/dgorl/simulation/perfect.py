@@ -26,6 +26,7 @@ from dgorl.measurements import WORLD
 from dgorl.permit.issuer import PermitIssuer
 from dgorl.permit.settings import PermitSettings
 from dgorl.se2 import Array
+from dgorl.sensing.corrections import warn_of_unknown_names
 from dgorl.simulation.loop_world import World
 from dgorl.simulation.troubles import PowerLoss
 
@@ -41,6 +42,7 @@ class PerfectEstimates:
     def __init__(self, world: World) -> None:
         self._world = world
         self._configuration = configuration = world.declare_members()
+        warn_of_unknown_names(configuration, world.starts)
         self._bodies = find_bodies(configuration)
         self._issuers = {name: PermitIssuer(name, PermitSettings(configuration)) for name in world.starts}
         self._frame = WORLD

@@ -181,3 +181,22 @@ def test_a_car_a_large_robot_and_an_omnidirectional_one_swap_their_places():
     *_, last = ClosedLoop(poses, configuration, known_starts=True).run(steer, 45.0)
     assert last.contacts == 0
     assert max(abs(complex(*last.truth[name][:2]) + at) for name, at in starts.items()) < 0.8
+
+
+def test_a_prediction_before_the_first_update_has_the_bodies_too():
+    localizer = Localizer("r1", Configuration(bodies={"r1": {"radius": 0.6}}))
+    assert localizer.predict(0.1).bodies["r1"].radius == 0.6
+
+
+@pytest.mark.parametrize("perfect", [False, True])
+def test_a_body_of_an_unknown_robot_is_reported(perfect):
+    loop = ClosedLoop({"r1": (0, 0, 0)}, Configuration(bodies={"R1": {"radius": 0.6}}), perfect=perfect)
+    with pytest.warns(UserWarning, match="`bodies` names .R1."):
+        next(loop.run(lambda _: (0.0, 0.0)))
+
+
+@pytest.mark.parametrize("goal", [4 + 1j, 3j, -1 + 1j])
+def test_a_car_with_late_commands_settles_at_its_goal(goal):
+    guard, base, _ = drive_car(goal, 1.0, seconds=40.0, delay_steps=5)
+    assert guard.progress is Progress.ARRIVED
+    assert abs(base.position - goal) < 0.3

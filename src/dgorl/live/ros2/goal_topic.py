@@ -15,6 +15,7 @@ from dgorl.live.ros2.command_topics import find_own_frames
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import PLACEHOLDER, BridgeSettings
+from dgorl.measurements import WORLD
 
 GOAL = "geometry_msgs/msg/PoseStamped"
 
@@ -69,7 +70,7 @@ class GoalTopic:
     def _interpret(self, point: complex, frame: str) -> Goal | Intervention:
         frames = self._settings.frames
         if frame == frames.team:
-            return Goal(point, "world" if self._settings.expects_fixes or self._settings.is_localizer else TEAM)
+            return Goal(point, WORLD if self._settings.expects_fixes or self._settings.is_localizer else TEAM)
         if frame in self._own_frames:
             return Goal(self._trail.position + point * self._trail.heading, None)
         for peer in self._peers:
