@@ -69,6 +69,8 @@ class Evidence(NamedTuple):
     late_s: float = 0.0
     own_motion: complex = 0j
     """The age of the new range, and how the robot has moved since."""
+    peer_motion: complex = 0j
+    """The peer's motion since, in its own frame. Without odometry, it is a factor on its velocity."""
 
 
 class Summary(NamedTuple):
@@ -162,12 +164,12 @@ class Particles:
             row.turn_rad += turn_rad
         inputs = [self._prepare(index, each, abs(motion), elapsed_s) for index, each in enumerate(evidence)]
         table = np.array(inputs).T[:, :, None]
-        twists, turns, own_motions = table[:3]
-        lateness, distances, gains, precisions = table[3:].real
+        twists, turns, own_motions, peer_motions = table[:4]
+        lateness, distances, gains, precisions = table[4:].real
         self._headings *= turns
         velocities = self._headings * twists
         self._positions += velocities * elapsed_s - motion
-        since_range = velocities * lateness - own_motions if lateness.any() else None
+        since_range = self._headings * peer_motions - own_motions if lateness.any() else None
         measured = self._positions if since_range is None else self._positions - since_range
         radii = np.abs(measured) + 1e-9
         rays = measured * (1.0 / radii)
@@ -214,11 +216,12 @@ class Particles:
         row.travel_m += travel_m
         row.variance += TUNING.range_drift**2 * travel_m + TUNING.range_drift_at_rest**2 * elapsed_s
         if evidence.distance is None:
-            return twist, turn, 0j, 0.0, 0.0, 0.0, 0.0
+            return twist, turn, 0j, 0j, 0.0, 0.0, 0.0, 0.0
         total = row.variance + evidence.sigma**2
         gain = row.variance / total
         row.variance *= 1.0 - gain
-        return twist, turn, evidence.own_motion, evidence.late_s, evidence.distance, gain, 1.0 / (3.0 * total)
+        motions = evidence.own_motion, evidence.peer_motion
+        return twist, turn, *motions, evidence.late_s, evidence.distance, gain, 1.0 / (3.0 * total)
 
     def _switch_model(self, index: int, *, has_odometry: bool) -> None:
         row = self._rows[index]

@@ -42,6 +42,8 @@ class PeerRecord:
     body: Body
     contact: float
     ranges: RangeHistory = field(default_factory=RangeHistory)
+    trail: Trail = field(default_factory=Trail)
+    """Its own path by its odometry, which says how it has moved since a late range."""
     lever_arm: float = 0.0
     evidence: Evidence = _SILENCE
     sighting: Sighting | None = None
@@ -121,12 +123,19 @@ class PeerRecord:
         measured = ranges.take(fresh, now)
         if fresh.twist is not None:
             self.speed = hypot(fresh.twist[0], fresh.twist[1])
+        self.trail.integrate(now, fresh.twist or (0.0, 0.0, 0.0), step.elapsed_s)
         late_s = 0.0
+        late_motion = 0j
         if measured is not None:
             self.lever_arm = fresh.lever_arm
             own_motion, own_m = step.trail.since(ranges.stamp)
             self.late_s = late_s = max(now - ranges.stamp - TUNING.cycle_s, 0.0)
-            self.unheard_m = late_s * (speed_share * self.body.speed if twist is None else speed)
+            if twist is None:
+                late_motion = complex(late_s * speed_share)
+                self.unheard_m = late_s * speed_share * self.body.speed
+            else:
+                motion, self.unheard_m = self.trail.since(now - late_s)
+                late_motion = motion / self.trail.heading
             self.late_m = own_m + self.unheard_m if late_s else 0.0
             self.late_center = -own_motion if late_s else 0j
             self.ring_center = step.trail.position - own_motion
@@ -137,4 +146,4 @@ class PeerRecord:
             self.unheard_m += step.elapsed_s * min(self.speed, self.body.speed)
         is_silent = now - ranges.heard_at > (TUNING.oldest_peer_odometry_s if twist is None else TUNING.silence_s)
         sigma = TUNING.range_sigma_m + self.lever_arm / 2
-        self.evidence = Evidence(twist, measured, sigma, is_silent, speed_share, late_s, -self.late_center)
+        self.evidence = Evidence(twist, measured, sigma, is_silent, speed_share, late_s, -self.late_center, late_motion)

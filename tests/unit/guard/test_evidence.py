@@ -10,6 +10,7 @@ from benchmarks.troubled_teams import STUCK_M, run_troubled_team
 from dgorl import Configuration, FreshData, Guard, Localizer, Odometry, Permit, Range, StopReason
 from dgorl.estimate import NO_DATA_ESTIMATE
 from dgorl.guard.blockage import Blockage
+from dgorl.guard.peer_list import PeerList
 from dgorl.guard.response import Response
 from tests.support.guard_estimates import STEP_S, Base, estimate_of, tracked
 
@@ -169,3 +170,17 @@ def test_a_slow_base_brakes_for_the_margin_of_a_wall_before_its_permit_does(marg
     estimate = Base().estimate(walls=((1.2, 0.0),), permit=Permit(StopReason.NONE, "", None, 9.0, margin, ()))
     estimate = replace(estimate, team_pose=replace(estimate.team_pose, covariance=0.3**2 * np.eye(3)))
     assert (Guard().filter(estimate, 0.5, 0.0)[0] < 0.3) == is_slowed
+
+
+def test_a_late_range_allows_for_the_travel_of_a_peer_that_has_stopped_since():
+    peers = PeerList(lambda *_: 0.4)
+    for k in range(41):
+        speed = 0.5 if k < 40 else 0.0
+        peers.take(
+            estimate_of(
+                k / 10,
+                {"r2": NO_DATA_ESTIMATE},
+                fresh={"r2": FreshData(((2.0, 5.0 - k / 20),), 0.0, (speed, 0.0, 0.0))},
+            )
+        )
+    assert peers.records["r2"].least_distance == pytest.approx(2.05, abs=0.1)
