@@ -8,6 +8,7 @@ robot creeps past it without a stop. It also creeps where a peer may be that fel
 from dataclasses import dataclass
 from math import hypot, inf, pi
 
+from dgorl.body_settings import body_of
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.guard.obstacles import Brakes
 from dgorl.guard.peer_list import PeerList
@@ -24,7 +25,7 @@ class ClosePeerTuning:
     range_delay_s: float = 0.35
     """The distance of a peer rests on several ranges, so it is about this old."""
     acceleration: float = 1.0
-    """A base starts and brakes with about this many m/s²."""
+    """A base starts with about this many m/s²."""
     first_stop_s: float = 4.0
     """A peer that only passes has left after this time."""
     last_stop_s: float = 12.0
@@ -56,8 +57,11 @@ class _Encounter:
 class ClosePeers:
     """Follows the ranges of one robot. Each peer stops it at most twice while it stays close."""
 
-    def __init__(self, settings: PermitSettings) -> None:
+    def __init__(self, robot: str, settings: PermitSettings) -> None:
         self._settings = settings
+        configuration = settings.configuration
+        reaction_s = configuration.period + _TUNING.range_delay_s  # Only the next update stops the robot.
+        self._brakes = Brakes(body_of(configuration, robot).deceleration, reaction_s)
         self._peers = PeerList(settings.find_contact)
         self._encounters: dict[str, _Encounter] = {}
         self._unplaced: set[str] = set()
@@ -93,14 +97,14 @@ class ClosePeers:
                 self._take_range(record, peer, _Encounter(speed, record.ranges.distance, now), estimate)
             elif record.sighting is None:  # Otherwise it is among the robot's obstacles.
                 ring = peers.find_ring(record, peer, record.contact)
-                if ring is not None and ring.room < self._find_stopping_distance(speed):
+                if ring is not None and ring.room < self._brakes.distance(speed):
                     self._unplaced.add(name)
 
     def _take_range(self, record: PeerRecord, peer: PeerEstimate, first: _Encounter, estimate: Estimate) -> None:
         now = first.seen_at
         room = record.ranges.distance - record.late_m - record.contact - _TUNING.gap_m
         encounter = self._encounters.get(record.name, first)
-        if room >= self._find_stopping_distance(encounter.speed):
+        if room >= self._brakes.distance(encounter.speed):
             return
         self._encounters[record.name] = encounter
         encounter.seen_at = now
@@ -111,15 +115,10 @@ class ClosePeers:
             return
         is_creeping = now >= encounter.stands_until and hypot(*estimate.twist[:2]) > _TUNING.least_speed
         has_approached = record.ranges.distance < encounter.distance_m - _TUNING.approach_m
-        is_about_to_touch = has_approached and room < self._find_stopping_distance(self._settings.harmless_speed)
+        is_about_to_touch = has_approached and room < self._brakes.distance(self._settings.harmless_speed)
         if is_creeping and is_about_to_touch and encounter.stops == 1:
             encounter.stops = 2
             encounter.stands_until = now + _TUNING.last_stop_s
-
-    def _find_stopping_distance(self, speed: float) -> float:
-        """Return how far a robot at this speed in m/s drives if only the next update stops it."""
-        reaction_s = self._settings.configuration.period + _TUNING.range_delay_s
-        return Brakes(_TUNING.acceleration, reaction_s).distance(speed)
 
 
 def _is_explained(peer: PeerEstimate) -> bool:

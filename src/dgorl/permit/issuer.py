@@ -56,7 +56,7 @@ class PermitIssuer:
         self._slow_speed = min(settings.harmless_speed, settings.top_speed_of(robot))
         site_map = site_map_of(settings.configuration)
         self._walls = None if site_map is None else MarginWatch(Margins(site_map, settings.radius_of(robot)))
-        self._close_peers = ClosePeers(settings)
+        self._close_peers = ClosePeers(robot, settings)
         self._verdict = self._without_pose(WorldStatus.NO_POSE)
         self._has_world_frame = True
         self._steers_by_wrong_fixes = False

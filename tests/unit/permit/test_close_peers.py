@@ -132,8 +132,9 @@ def test_a_permit_ends_without_a_new_estimate() -> None:
     assert permit.as_of(robot.now + 6.0).stop_reason is StopReason.LATE
 
 
-def test_the_radii_of_the_team_file_set_the_distance() -> None:
-    assert not Robot(PermitSettings(Configuration(bodies={"r2": {"radius": 0.7}}))).update(1.5, 0.5).may_drive
+@pytest.mark.parametrize("bodies", [{"r2": {"radius": 0.7}}, {"r1": {"radius": 0.6}}, {"r1": {"deceleration": 0.2}}])
+def test_the_bodies_of_the_team_file_set_the_distance(bodies: dict) -> None:
+    assert not Robot(PermitSettings(Configuration(bodies=bodies))).update(1.5, 0.5).may_drive
 
 
 def test_a_robot_creeps_across_the_last_range_of_a_peer_that_fell_silent_without_a_pose() -> None:
