@@ -54,7 +54,7 @@ class Driver:
         speed = scene.top_speed
         if not scene.obstacles:
             speed = self._brake(scene, axis)
-        if v and speed:
+        if v and (speed or scene.body.turning_radius):
             omega *= speed / abs(v)
         if not scene.obstacles or not speed:
             return copysign(speed, v), float(omega)

@@ -200,3 +200,8 @@ def test_a_car_with_late_commands_settles_at_its_goal(goal):
     guard, base, _ = drive_car(goal, 1.0, seconds=40.0, delay_steps=5)
     assert guard.progress is Progress.ARRIVED
     assert abs(base.position - goal) < 0.3
+
+
+def test_a_car_that_is_braked_to_a_stop_is_not_asked_to_turn():
+    estimate = estimate_of(bodies={"default": Body(turning_radius=1.0)})
+    assert Guard().filter(estimate, 0.5, 0.4, points=[(0.3, 0.0)]) == (0.0, 0.0)
