@@ -28,7 +28,18 @@ import dgorl
 
 # ruff: noqa: C408  Keyword arguments keep the table of values short.
 
-UNPICKLABLE = {"Client", "Guard", "Hub", "Localizer", "Map", "Recording", "Replay", "Smoothed", "Team"}
+UNPICKLABLE = {
+    "Client",
+    "Guard",
+    "Hub",
+    "Localizer",
+    "Map",
+    "Recording",
+    "Replay",
+    "SimulatedLocalization",
+    "Smoothed",
+    "Team",
+}
 """These classes hold a running estimator or filter, a connection, a file or a figure."""
 
 POSE, COVARIANCE, UPPER = np.array([1.0, 2.0, 0.5]), np.diag([0.1, 0.2, 0.3]), (0.1, 0.0, 0.0, 0.2, 0.0, 0.3)

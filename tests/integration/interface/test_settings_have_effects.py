@@ -128,6 +128,7 @@ CHANGES: dict[str, dict[str, Any]] = {
     "parked": {
         **{"maneuvers.enabled": False, "maneuvers.speed": 0.1, "maneuvers.turn_rate": 0.05},
         **{"maneuvers.clearance": 20.0, "maneuvers.turning_radius": 20.0, "maneuvers.radius": 0.2},
+        "bodies": {"r2": {"speed": 0.1}},
     },
     "sigma": {"ranging.sigma_per_metre": 0.05},
     "nlos": {"ranging.link_model": False},

@@ -205,3 +205,12 @@ def test_a_car_with_late_commands_settles_at_its_goal(goal):
 def test_a_car_that_is_braked_to_a_stop_is_not_asked_to_turn():
     estimate = estimate_of(bodies={"default": Body(turning_radius=1.0)})
     assert Guard().filter(estimate, 0.5, 0.4, points=[(0.3, 0.0)]) == (0.0, 0.0)
+
+
+@pytest.mark.parametrize(
+    ("bodies", "fastest"), [({}, 0.5), ({"r2": {"speed": 0.2}}, 0.2), ({"r2": {"radius": 1.45}}, 0.0)]
+)
+def test_maneuvers_keep_to_the_speeds_and_the_sizes_of_the_bodies(bodies, fastest):
+    loop = ClosedLoop({"r1": (0, 0, 0), "r2": (3, 0, 2)}, Configuration(bodies=bodies), ideal_radios=True)
+    steps = list(loop.run(lambda _: (0.0, 0.0), 4.0))
+    assert max(abs(each.v) for each in steps[-1].estimates["r1"].maneuvers.values()) == pytest.approx(fastest, abs=0.05)

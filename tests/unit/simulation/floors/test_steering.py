@@ -34,7 +34,7 @@ def drive(scenario, error=0.0, sigma=0.02, status=WorldStatus.USABLE, **options)
         for name, truth in team.truth.items():
             is_before_door = not team.drives[name].contacts if name in team.steered else True
             pose = TeamPose("world", truth + np.array([0, error * is_before_door, 0]), covariance, covariance, 0)
-            alone = {"peers": {}, "twist": (0.0, 0.0, 0.0), "team_frame_status": None}
+            alone = {"peers": {}, "twist": (0.0, 0.0, 0.0), "team_frame_status": None, "bodies": {}}
             estimates[name] = SimpleNamespace(stamp=now, world_verdict=WorldVerdict(status, pose, 0, {}), **alone)
         team.steer_by(estimates)
     return team
