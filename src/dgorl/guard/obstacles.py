@@ -113,7 +113,8 @@ class Brakes(NamedTuple):
 
 def index_of(directions: Array | float) -> NDArray[np.intp]:
     """Return the indices of those ``ANGLES`` that are nearest to some directions in radians."""
-    return np.rint(np.multiply(directions, len(ANGLES) / tau)).astype(np.intp) % len(ANGLES)
+    steps: NDArray[np.intp] = np.rint(np.multiply(directions, len(ANGLES) / tau)).astype(np.intp)
+    return steps % len(ANGLES)
 
 
 def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: complex, blocked_s: float) -> Array:

@@ -68,7 +68,8 @@ def read_points(points: ArrayLike) -> Vectors:
             f"points must be rows (x, y) in the robot's frame, as [(1.2, 0.3)]; got the shape {values.shape}"
         )
     values = values[np.isfinite(values).all(axis=1)]  # A lidar reports a beam without an echo as infinite.
-    return values[:, 0] + 1j * values[:, 1]
+    positions: Vectors = values[:, 0] + 1j * values[:, 1]
+    return positions
 
 
 def _find_free_distances(seen: Vectors, radius: float | Array, half_width: float | Array) -> Array:
