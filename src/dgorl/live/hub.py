@@ -56,7 +56,7 @@ class _Robot:
             self._add(self._shifter.shift(read, offset))
 
     def relocalize(self, stamp: float) -> None:
-        """Let the odometry begin anew at ``stamp`` seconds."""
+        """Restart the odometry at ``stamp`` seconds."""
         self._epoch += 1
         self.handling.put_down(stamp)
 
