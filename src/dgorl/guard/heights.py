@@ -1,9 +1,10 @@
 """What the heights allow: to pass over or under a peer, and to climb or sink toward it."""
 
-from math import hypot, inf
+from math import hypot, inf, sqrt
 
 from dgorl.body import look_up
 from dgorl.estimate import Estimate, data_age
+from dgorl.guard.located import read_pose
 from dgorl.guard.obstacles import Brakes
 from dgorl.guard.peer_record import PeerRecord
 from dgorl.guard.tuning import TUNING
@@ -34,6 +35,9 @@ def find_climb_limit(record: PeerRecord, estimate: Estimate, direction: float, b
     brakes = Brakes(brakes.deceleration, 2 * brakes.reaction_s + TUNING.oldest_estimate_s / 2)
     peer = estimate.peers.get(record.name)
     aside_m = record.least_distance
+    if peer is not None and record.is_located and (state := read_pose(peer, estimate.twist)) is not None:
+        # The team may locate a peer to which this robot has no range.
+        aside_m = min(aside_m, abs(state.position) - TUNING.pose_sigmas * sqrt(state.along))
     reach_m = record.contact + TUNING.range_margin_m
     if peer is None or peer.z is None or peer.z_sigma is None:  # The distance then includes the height.
         return max(brakes.speed(aside_m - reach_m), TUNING.creep_speed)

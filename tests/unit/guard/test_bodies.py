@@ -214,3 +214,11 @@ def test_maneuvers_keep_to_the_speeds_and_the_sizes_of_the_bodies(bodies, fastes
     loop = ClosedLoop({"r1": (0, 0, 0), "r2": (3, 0, 2)}, Configuration(bodies=bodies), ideal_radios=True)
     steps = list(loop.run(lambda _: (0.0, 0.0), 4.0))
     assert max(abs(each.v) for each in steps[-1].estimates["r1"].maneuvers.values()) == pytest.approx(fastest, abs=0.05)
+
+
+def test_a_drone_does_not_sink_into_a_located_peer_to_which_it_has_no_range():
+    guard = Guard()
+    estimate = Base().estimate({"r2": replace(tracked(0.1, 0.0), z=-0.9, z_sigma=0.05)})
+    guard.filter_velocity(estimate, 0.0, 0.0)
+    assert guard.filter_climb(estimate, -1.0) == 0.0
+    assert guard.filter_climb(estimate, 1.0) == 1.0
