@@ -155,7 +155,7 @@ class Guard:
         if estimate is None or self.must_stop or not isfinite(vz):
             return 0.0
         allowed, name = self._lookout.limit_climb(estimate, vz)
-        if name is not None:
+        if name is not None and (self.intervention is None or self.intervention.peer != name):
             side = "below" if vz < 0 else "above"
             self.intervention = Intervention(InterventionCause.PEER, f"{name} may be right {side}", name)
         return allowed
