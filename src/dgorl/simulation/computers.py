@@ -24,7 +24,7 @@ class Computers:
         shared = None if any(isinstance(each, Outage) for each in world.troubles) else Team(configuration)
         self._localizers = {name: Localizer(name, team=shared or Team(configuration), robots=names) for name in names}
         self._receivers = list(self._localizers.values())[: 1 if shared else None]
-        self._withheld: list[Measurement] = []
+        self._withheld: dict[str, list[Measurement]] = {each.robot: [] for each in self._receivers}
         permits = PermitSettings(configuration)
         self._issuers = {name: PermitIssuer(name, permits) for name in names}
         self._steps_per_update = max(round(configuration.period * world.rate), 1)
@@ -32,24 +32,33 @@ class Computers:
 
     def estimate(self, before: float, now: float, measurements: Sequence[Measurement]) -> dict[str, Estimate]:
         """Take the measurements of the step between two times in seconds, and return each living robot's estimate."""
-        self._deliver(measurements, is_outage=bool(self._world.find_lasting(Outage, now)))
+        self._deliver(measurements, {each.robot for each in self._world.find_lasting(Outage, now)})
         self._steps += 1
         self.is_update = self._steps % self._steps_per_update == 0
         return {name: self._estimate_for(name, now) for name in self._world.find_alive(before)}
 
-    def _deliver(self, measurements: Sequence[Measurement], *, is_outage: bool) -> None:
-        """Give measurements to all robots. In an outage, only those that took part get them, and the others later."""
-        if is_outage:
-            self._withheld += measurements
-        elif self._withheld:
-            measurements = [*self._withheld, *measurements]
-            self._withheld = []
+    def _deliver(self, measurements: Sequence[Measurement], cut_off: set[str | None]) -> None:
+        """Give measurements to all robots. Those that are cut off get only their own, and the others later.
+
+        Without a name, every robot is cut off.
+        """
         for each in self._receivers:
-            for measurement in measurements:
-                if not is_outage or each.robot in robots_of(measurement):
-                    each.team.add(measurement)
+            withheld = self._withheld[each.robot]
+            if not cut_off:
+                measurements_due = [*withheld, *measurements]
+                withheld.clear()
+            else:
+                measurements_due = [m for m in measurements if _reaches(m, each.robot, cut_off)]
+                withheld += measurements
+            for measurement in measurements_due:
+                each.team.add(measurement, check_flag=True)
 
     def _estimate_for(self, name: str, now: float) -> Estimate:
         localizer = self._localizers[name]
         estimate = localizer.update(now) if self.is_update else localizer.predict(now)
         return self._issuers[name].attach(estimate, now, is_update=self.is_update)
+
+
+def _reaches(measurement: Measurement, robot: str, cut_off: set[str | None]) -> bool:
+    witnesses = set(robots_of(measurement))
+    return robot in witnesses or (cut_off.isdisjoint((None, robot)) and not witnesses <= cut_off)

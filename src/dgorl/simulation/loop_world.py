@@ -101,7 +101,7 @@ class World:
             if not holds:
                 raise ConfigurationError(what)
         for each in self.troubles:
-            if not isinstance(each, Outage) and each.robot not in list(self.starts):
+            if each.robot not in [*self.starts, *([None] if isinstance(each, Outage) else [])]:
                 names = ", ".join(self.starts)
                 raise ConfigurationError(f"troubles: {type(each).__name__} names {each.robot!r}; name one of {names}")
         expect_members(roles_of(self.configuration), self.starts)

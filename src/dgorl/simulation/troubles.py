@@ -30,6 +30,8 @@ class Outage:
 
     at: float
     duration: float
+    robot: str | None = None
+    """The only robot that is cut off, if the others still reach each other."""
 
     def __post_init__(self) -> None:
         _expect_time(self, at=self.at, duration=self.duration)
