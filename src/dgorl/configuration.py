@@ -261,7 +261,10 @@ class Priors:
 
 @dataclass(frozen=True)
 class StatusLimits:
-    """The limits on uncertainty and data age within which a peer counts as located."""
+    """The limits on uncertainty and data age within which a peer counts as located.
+
+    Looser limits also apply to a robot's own pose in the team frame, but stricter ones do not.
+    """
 
     accuracy: float = 1.0
     """Largest position standard deviation of a located peer, in meters. A close peer needs down to a third of it."""
@@ -620,6 +623,16 @@ def has_surveyed_beacons(settings: Mapping[str, Any]) -> bool:
 def site_map_of(configuration: Configuration) -> OccupancyMap | None:
     """Return the map that the setting ``site_map`` has read."""
     return to_map(configuration.site_map)
+
+
+def find_frame_limits(limits: StatusLimits) -> StatusLimits:
+    """Return the limits of a robot's own pose in a frame. Stricter limits than the defaults concern only its peers."""
+    return StatusLimits(
+        max(limits.accuracy, StatusLimits.accuracy),
+        max(limits.accuracy_per_metre, StatusLimits.accuracy_per_metre),
+        max(limits.heading, StatusLimits.heading),
+        limits.age,
+    )
 
 
 def roles_of(configuration: Configuration) -> dict[str, str | None]:

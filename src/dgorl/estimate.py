@@ -483,7 +483,7 @@ class WorldCandidate:
 
 
 @restorable
-@deferrable("candidates")
+@deferrable("reason", "candidates")
 @dataclass(frozen=True)
 class WorldVerdict(Deferring):
     """Whether a robot may drive on its world pose, and the evidence for that.
@@ -503,6 +503,8 @@ class WorldVerdict(Deferring):
     resolve_by: str = ""
     candidates: tuple[WorldCandidate, ...] = ()
     """Where Monte Carlo localization suspects the robot, the likeliest first. It is empty if there is a ``pose``."""
+    has_world_frame: bool = True
+    """False for a team that has only a site map so far, and needs one known pose to use it."""
 
 
 @restorable
@@ -545,7 +547,10 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     It is None in predictions.
     """
     world_verdict: WorldVerdict | None = None
-    """The verdict on this robot's world pose. It is None without a world frame, in predictions and after smoothing."""
+    """The verdict on this robot's world pose. It is None in predictions and after smoothing.
+
+    It needs a world frame or a site map.
+    """
     fresh: Mapping[str, FreshData] = field(default_factory=dict, repr=False, compare=False)
     """The newest measurements of this robot and of each peer that it ranges to, except beacons."""
     permit: Permit | None = None

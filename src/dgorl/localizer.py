@@ -34,7 +34,7 @@ from dgorl.estimator.output.team_now import TeamNow, optimized_graph
 from dgorl.estimator.output.view import RobotView
 from dgorl.estimator.output.world_candidates import prepare_candidates
 from dgorl.estimator.output.world_position import prepare_world_position
-from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict
+from dgorl.estimator.output.world_verdict import Testimony, conclude_verdict, verdict_without_frame
 from dgorl.estimator.output.world_view import view_from_world
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.pipeline.checkpoint_cache import CheckpointCache
@@ -313,12 +313,15 @@ class Team:
         if locate := prepare_world_position(self._among(state.members), state, estimate):
             estimate = defer(estimate, world_position=locate)
         located = self._locate(state, changed(estimate, bodies=self.bodies), view.testimony)
-        if not self.frame.is_world(self.history.view, now):
+        is_world = self.frame.is_world(self.history.view, now)
+        if not is_world and self.configuration.site_map is None:
             return located
+        candidates = prepare_candidates(self.history.view, state.candidates, state.parameters, robot, now)
+        if not is_world:
+            return defer(changed(located), world_verdict=partial(verdict_without_frame, robot, candidates))
         world = estimate.peers.get(WORLD)
         jumps = self.frame.count_jumps(self.history.view, state, estimate)
         testimony = view.testimony._replace(is_odometry_missing=is_odometry_missing)
-        candidates = prepare_candidates(self.history.view, state.candidates, state.parameters, robot, now)
         return defer(
             changed(located),
             world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps, candidates),

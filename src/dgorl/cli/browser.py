@@ -89,7 +89,8 @@ def team_snapshot(watcher: Watcher) -> dict[str, Any]:
 
 
 def _view_of(estimate: Estimate, anchors: Mapping[str, Sequence[float]] | None) -> RobotView:
-    candidates = estimate.world_verdict.candidates if estimate.world_verdict else ()
+    verdict = estimate.world_verdict
+    candidates = verdict.candidates if verdict and verdict.has_world_frame else ()
     world_pose = site_pose(estimate.team_pose)
     return RobotView(estimate.peers, anchors=anchors, world_pose=world_pose, world_candidates=candidates)
 

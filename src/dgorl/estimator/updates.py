@@ -48,12 +48,20 @@ class Updates:
         self._runner = checkpoint.runner(view.configuration)
         # Estimates keep this function, so it must not keep the checkpoint's tracks, graphs and particles.
         sensors = replace(
-            checkpoint, tracks=(), hypothesis_sets=(), particle_filters={}, alone=(), coasting=(), learned={}, events=()
+            checkpoint,
+            tracks=(),
+            hypothesis_sets=(),
+            particle_filters={},
+            advisory_filters={},
+            alone=(),
+            coasting=(),
+            learned={},
+            events=(),
         )
         self._calibration = cache(partial(calibration_of, sensors, view.given))
         excluded = checkpoint.robots.excluded
         team = TeamNow((), (), excluded=excluded, formation=checkpoint.formation, members=checkpoint.members)
-        candidates = collect_candidates(checkpoint.particle_filters)
+        candidates = collect_candidates(checkpoint.particle_filters or checkpoint.advisory_filters)
         self._team = changed(team, parameters=checkpoint.calibration, events=checkpoint.events, candidates=candidates)
         self._idle: dict[frozenset[SegmentKey], HypothesisSetNow] = {}
         self._planner = Planner(checkpoint.stamp)

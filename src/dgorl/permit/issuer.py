@@ -78,7 +78,7 @@ class PermitIssuer:
         verdict = estimate.world_verdict or self._without_pose(WorldStatus.NO_POSE)
         self._updated_at = updated_at
         self._verdict = verdict
-        self._has_world_frame = estimate.world_verdict is not None
+        self._has_world_frame = estimate.world_verdict is not None and verdict.has_world_frame
         self._steers_by_wrong_fixes = steers_by_fixes and Witness.FIXES in verdict.objections
         if updated_at < self._located_at:  # The clock was set back.
             self._moved_at = min(self._moved_at, updated_at)

@@ -16,7 +16,7 @@ from dgorl.permit.settings import PermitSettings
 
 PERIOD = 0.5
 NOISE_M = 0.7
-USABLE = SimpleNamespace(status=WorldStatus.USABLE, pose=(), objections=(), reason="", resolve_by="")
+USABLE = SimpleNamespace(status=WorldStatus.USABLE, pose=(), objections=(), has_world_frame=True)
 PEER = {"age": 0.0, "measurement_age": None, "reason_code": ReasonCode.NONE}
 DEFAULTS = PermitSettings()
 

@@ -1,10 +1,11 @@
 """The text for each reason code. Decisions are made on codes and data; this module only puts them into words."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from math import degrees
 from typing import Any
 
-from dgorl.estimate import NO_DATA, ReasonCode, WorldStatus
+from dgorl.estimate import NO_DATA, ReasonCode, WorldCandidate, WorldStatus
 from dgorl.sensing.faults import DISPUTED, SETTLE_DISPUTE
 
 _MIRROR = "a flip ambiguity remains: the mirror image of the team fits the measurements too"
@@ -156,6 +157,7 @@ _TEXTS: Mapping[ReasonCode, tuple[str, str]] = {
     ),
 }
 
+_NAMED_CANDIDATES = 3
 _SET_POSE = "set its pose, or report its dock"
 _WORLD_TEXTS: Mapping[WorldStatus, tuple[str, str]] = {
     WorldStatus.USABLE: ("", ""),
@@ -187,6 +189,24 @@ def explain_world_status(status: WorldStatus, robot: str, *, is_odometry_missing
     """Return why a robot must not drive on its world pose, and the advice to the operator."""
     reason, remedy = _MISSING_ODOMETRY if is_odometry_missing else _WORLD_TEXTS[status]
     return reason.format(robot=robot), remedy.format(robot=robot)
+
+
+def explain_map_alone(robot: str) -> tuple[str, str]:
+    """Return the same texts for a robot whose team has a site map, but no world frame."""
+    reason = f"{robot} has no world pose, because a site map alone gives none"
+    return reason, "set the pose of one robot, report its dock, or add two anchors; the others then follow"
+
+
+def describe_candidates(candidates: Sequence[WorldCandidate]) -> str:
+    """Return a clause on the likeliest places of a robot on the site map, or nothing without any."""
+    named = candidates[:_NAMED_CANDIDATES]
+    places = (
+        f"({x:.1f}, {y:.1f}) m at {degrees(theta):.0f}° with {100 * each.probability:.0f} %"
+        for each in named
+        for x, y, theta in [each.pose.tolist()]
+    )
+    rest = 1.0 - sum(each.probability for each in named)
+    return f"; the walls allow {', '.join(places)}, and other places with {100 * abs(rest):.0f} %" if named else ""
 
 
 def explain_stop(status: WorldStatus, robot: str) -> tuple[str, str]:

@@ -4,7 +4,7 @@ from math import degrees, hypot, isfinite, radians, sqrt
 from typing import NamedTuple
 
 from dgorl import se2
-from dgorl.configuration import Configuration, StatusLimits
+from dgorl.configuration import Configuration, StatusLimits, find_frame_limits
 from dgorl.estimate import ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.directions import weak_directions
@@ -38,6 +38,7 @@ def measure_uncertainty(
 
 def is_tracked(pose: Array, covariance: Array, limits: StatusLimits, *, is_peer: bool = False) -> bool:
     """Return whether a peer's position and heading are both certain enough. See :func:`measure_uncertainty`."""
+    limits = limits if is_peer else find_frame_limits(limits)
     sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits, is_peer=is_peer)
     return sigma <= accuracy and heading <= limits.heading
 
@@ -70,7 +71,7 @@ def classify(
     without its second-order term, which shows better which direction is uncertain. With ``is_world``, the pose is the
     origin of the world.
     """
-    limits = configuration.status
+    limits = find_frame_limits(configuration.status) if is_world else configuration.status
     sigma, accuracy, heading = measure_uncertainty(pose, covariance, limits, is_peer=not is_world)
     accuracy = limits.accuracy if ego == WORLD else accuracy  # The origin of the world may be anywhere.
     if not (isfinite(sigma) and isfinite(heading)) or sigma > accuracy:
@@ -99,6 +100,7 @@ def blame_own_odometry(
     if age <= STORE.missing_odometry_s:
         back = se2.adjoint(se2.inverse(seen.pose))
         covariance = with_second_order(seen.pose, first_order(seen.pose, seen.tangent - back @ noise @ back.T))
+        covariance *= OUTPUT.blamed_sigma_ratio**2
         if classify(ego, seen.pose, covariance, configuration, is_world=is_world)[0] is status:
             return None
     return because(ReasonCode.OWN_ODOMETRY_LATE, robot=ego, seconds=age)

@@ -13,6 +13,8 @@ class OutputTuning:
     """No robot may drive with a less certain heading. This is twice the σ of a pose from RViz, which must suffice."""
     side_sigmas: float = 2.0
     """A located peer is at least this many σ away. Otherwise it may be on the other side of the robot."""
+    blamed_sigma_ratio: float = 1.1
+    """Late odometry is blamed for a status only if it has widened σ by this factor, and has not just tipped it over."""
     least_accuracy_share: float = 1 / 3
     """That never asks for less than this share of ``status.accuracy``, because a drone may be right above another."""
     different_clocks_s: float = 60.0

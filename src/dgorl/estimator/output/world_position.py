@@ -11,6 +11,7 @@ from math import hypot
 
 import numpy as np
 
+from dgorl.configuration import find_frame_limits
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.estimator.optimization.graph.propagation import TeamState
 from dgorl.estimator.output.modes import UNIFORM_ANGLE_VARIANCE
@@ -42,9 +43,8 @@ def prepare_world_position(
     own = current_segment(view, estimate.robot, now)
     if own is None or is_missing(own, now) or own.key in team.suspects or own.key in team.excluded:
         return None
-    finish = partial(
-        _finish, view.configuration.status.accuracy, count_relocalizations(team.jumps, WORLD, estimate.robot)
-    )
+    accuracy = find_frame_limits(view.configuration.status).accuracy
+    finish = partial(_finish, accuracy, count_relocalizations(team.jumps, WORLD, estimate.robot))
     for state in team.merged:
         if own.key in state.members and WORLD_KEY in state.members:
             is_sound = estimate[WORLD].reason_code in _WITHOUT_FAULT and estimate.robot not in state.contradicted

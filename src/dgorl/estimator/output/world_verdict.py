@@ -1,6 +1,7 @@
 """The verdict on a robot's world pose. Every output that says whether that pose may be driven on reads it."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cache
 from math import sqrt
 from typing import NamedTuple
 
@@ -21,7 +22,12 @@ from dgorl.estimator.integrity.record import PoseRecord, Stance
 from dgorl.estimator.integrity.verdicts import judge, list_objections
 from dgorl.estimator.integrity.witnesses import TrackerTests, hear_tracker
 from dgorl.estimator.output.chain import UncertainPose
-from dgorl.estimator.output.reasons import CAUSED_BY_MISSING_ODOMETRY, explain_world_status
+from dgorl.estimator.output.reasons import (
+    CAUSED_BY_MISSING_ODOMETRY,
+    describe_candidates,
+    explain_map_alone,
+    explain_world_status,
+)
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
 from dgorl.estimator.store.segments import SegmentKey
@@ -92,10 +98,25 @@ def conclude_verdict(
     texts = explain_world_status(status, testimony.culprit, is_odometry_missing=is_odometry_to_blame)
     objections = list_objections(testimony.record)
     if status in _WITHOUT_POSE:
-        return defer(WorldVerdict(status, None, jumps, {}, objections, *texts), candidates=find_candidates)
+        verdict = WorldVerdict(status, None, jumps, {}, objections, *texts)
+        if status is WorldStatus.NO_POSE and not is_odometry_to_blame:
+            return _add_candidates(verdict, find_candidates)
+        return defer(verdict, candidates=find_candidates)
     supporting = (each for each in testimony.record.findings if each.stance is Stance.SUPPORTS)
     support = {each.witness: each.stamp for each in supporting if each.witness not in objections}
     return WorldVerdict(status, pose, jumps, support, objections, *texts)
+
+
+def verdict_without_frame(robot: str, find_candidates: Callable[[], tuple[WorldCandidate, ...]]) -> WorldVerdict:
+    """Return the verdict on a robot whose team has a site map, but no world frame."""
+    verdict = WorldVerdict(WorldStatus.NO_POSE, None, 0, {}, (), *explain_map_alone(robot), has_world_frame=False)
+    return _add_candidates(verdict, find_candidates)
+
+
+def _add_candidates(verdict: WorldVerdict, find: Callable[[], tuple[WorldCandidate, ...]]) -> WorldVerdict:
+    candidates = cache(find)
+    reason = verdict.reason
+    return defer(verdict, candidates=candidates, reason=lambda: reason + describe_candidates(candidates()))
 
 
 def verdict_without_pose(status: WorldStatus, robot: str, jumps: int) -> WorldVerdict:

@@ -42,6 +42,8 @@ class Checkpoint:
     hypothesis_sets: tuple[HypothesisSet, ...] = ()
     particle_filters: Mapping[SegmentKey, ParticleFilter] = field(default_factory=dict, kw_only=True)
     """The particles of each robot that has no world pose on a site with a map."""
+    advisory_filters: Mapping[SegmentKey, ParticleFilter] = field(default_factory=dict, kw_only=True)
+    """Those of a team without any world pose. They only give candidates, and nothing in the estimate uses them."""
     robots: Robots = field(default_factory=Robots)
     """The state of each robot in its life cycle."""
     world: WorldFrame = field(default_factory=WorldFrame)

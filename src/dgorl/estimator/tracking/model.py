@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import _core
-from dgorl.configuration import ANTENNA_MARK, Configuration, supplied_names
+from dgorl.configuration import ANTENNA_MARK, Configuration, find_frame_limits, supplied_names
 from dgorl.estimator.optimization.calibration.priors import find_coarseness, find_provenance, typical_rssi_noise
 from dgorl.estimator.optimization.graph.tuning import GRAPH
 from dgorl.estimator.optimization.residuals import MODELS
@@ -257,7 +257,7 @@ def build_model(
         wrong_scale=0.0 if has_scale else statistics.wrong_scale_probability,
         tag_offset=team.tag_offset_variance() if configuration.calibration else 0.0,
         antenna_offset=_antenna_offset_sigma(configuration, statistics) ** 2,
-        routine_step=limits.accuracy,
+        routine_step=find_frame_limits(limits).accuracy,
     )
     offsets = [OFFSETS[kind.name].name if kind.name in OFFSETS else "" for kind in KINDS]
     roles = []

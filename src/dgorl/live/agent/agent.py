@@ -570,7 +570,7 @@ class Agent:
         if not (self._handling.is_carried or is_outdated):
             return verdict
         status = WorldStatus.CARRIED if self._handling.is_carried else WorldStatus.MOVED
-        return verdict_without_pose(status, self.robot, verdict.jumps)
+        return changed(verdict_without_pose(status, self.robot, verdict.jumps), has_world_frame=verdict.has_world_frame)
 
     def close(self) -> None:
         """Leave the network and close the journal. Raises JournalError if writing fails."""

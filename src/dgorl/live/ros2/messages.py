@@ -215,7 +215,7 @@ def status(
     is_valid = frame is TeamFrameStatus.VALID
     remarks = [f"team frame: {frame}"] * (not is_valid) + ["stalled"] * report.stalled
     verdict = report.world_verdict
-    if verdict is not None and verdict.status is WorldStatus.MAP_DISPUTED:
+    if verdict is not None and (verdict.status is WorldStatus.MAP_DISPUTED or not verdict.has_world_frame):
         remarks.append(verdict.reason)
     is_lost = any(fault.sensor == FIX and fault.robot == report.robot for fault in report.faults)
     if is_lost:

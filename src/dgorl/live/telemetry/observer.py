@@ -130,7 +130,8 @@ class Observer:
     def stopped(self, now: float) -> dict[str, WorldStatus]:
         """Return the status of each running robot that has a world frame, but must not drive on its pose."""
         verdicts = sorted((each.bulletin.robot, each.report.world_verdict) for each in self._running(now))
-        return {robot: each.status for robot, each in verdicts if each and each.status is not WorldStatus.USABLE}
+        statuses = {robot: each.status for robot, each in verdicts if each and each.has_world_frame}
+        return {robot: status for robot, status in statuses.items() if status is not WorldStatus.USABLE}
 
     def _running(self, now: float) -> list[Telemetry]:
         return [seen.latest for seen in self.robots.values() if seen.latest is not None and seen.live(now)]

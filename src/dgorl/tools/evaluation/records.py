@@ -228,7 +228,7 @@ class _OwnPoses:
             self.statuses[ego][estimate.team_frame_status] += 1
         if estimate.world_position is not None:
             self.positions[ego][stamp] = estimate.world_position
-        if estimate.world_verdict is not None:
+        if estimate.world_verdict is not None and estimate.world_verdict.has_world_frame:
             self.verdicts[ego][stamp] = estimate.world_verdict.status
             if estimate.world_verdict.candidates:
                 self.candidates[ego][stamp] = estimate.world_verdict.candidates

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from dgorl.configuration import StatusLimits
+from dgorl.configuration import StatusLimits, find_frame_limits
 from dgorl.estimate import TeamFrameStatus
 from dgorl.estimator.output.chain import UncertainPose
 from dgorl.estimator.output.status import measure_uncertainty
@@ -30,6 +30,7 @@ _CAUSES = {
 
 def describe_missing_world(records: Records, limits: StatusLimits, fixes: Sequence[Fix]) -> list[dict[str, Any]]:
     """Return the summary's ``no_world_pose``, which groups the robots by cause. It is empty without a world frame."""
+    limits = find_frame_limits(limits)
     groups: dict[TeamFrameStatus, list[str]] = defaultdict(list)
     entries = []
     for ego in records.egos:

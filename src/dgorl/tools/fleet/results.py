@@ -71,7 +71,7 @@ def records_of(fleet: Fleet, reports: Mapping[str, Sequence[Report]]) -> Records
         tick_s |= own.tick_s
         team_poses |= own.team_poses
         stamped = zip(own.stamps.tolist(), own_reports, strict=True)
-        judged = {stamp: report.world_verdict for stamp, report in stamped if report.world_verdict is not None}
+        judged = {stamp: each for stamp, report in stamped if (each := report.world_verdict) and each.has_world_frame}
         verdicts[robot] = {stamp: verdict.status for stamp, verdict in judged.items()}
         candidates[robot] = {stamp: verdict.candidates for stamp, verdict in judged.items() if verdict.candidates}
         stamps.append(own.stamps)

@@ -26,13 +26,13 @@ from dgorl.estimator.world.walls.path import CheckedPath
 def localize_on_map(checkpoint: Checkpoint, step: Step, failures: Failures) -> Checkpoint:
     """Return the checkpoint with the newest particles.
 
-    Only a team that has the world frame is known to be on the map, so no other is searched for.
+    Only a team that has the world frame is known to be on the map. Any other only gets candidates for its operator.
     """
     if step.view.given.site_map is None:
         return checkpoint
     with failures.guard(()):
         return _run_filters(checkpoint, step)
-    return replace(checkpoint, particle_filters={})
+    return replace(checkpoint, particle_filters={}, advisory_filters={})
 
 
 def place_on_map(
@@ -66,10 +66,14 @@ def _select_agreed(checkpoint: Checkpoint) -> set[SegmentKey]:
 def _run_filters(checkpoint: Checkpoint, step: Step) -> Checkpoint:
     world = find_track_of(checkpoint.tracks, WORLD_KEY)
     step = replace(step, valid_from=_find_valid_times(checkpoint, step))
+    if world is None and checkpoint.tracks:
+        advisory, _ = continue_filters(checkpoint.advisory_filters, step, None, checkpoint.tracks[0].nlos_bias_classes)
+        return replace(checkpoint, particle_filters={}, advisory_filters=advisory)
+    checkpoint = replace(checkpoint, advisory_filters={})
     if world is None or not step.valid_from or _is_map_doubted(checkpoint, world):
         return replace(checkpoint, particle_filters={})
     doubted = checkpoint.robots.inconsistent | select_disputed(checkpoint.world.records)
-    filters, classes = continue_filters(checkpoint.particle_filters, step, world, doubted)
+    filters, classes = continue_filters(checkpoint.particle_filters, step, world, world.nlos_bias_classes, doubted)
     tracks = tuple(track.with_nlos_bias_classes(classes) for track in checkpoint.tracks)
     return replace(checkpoint, tracks=tracks, particle_filters=filters, calibration=_with_nlos_bias(checkpoint, tracks))
 

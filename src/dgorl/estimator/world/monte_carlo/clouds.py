@@ -57,21 +57,26 @@ class ParticleFilter(NamedTuple):
 
 
 def continue_filters(
-    earlier: Mapping[SegmentKey, ParticleFilter], step: Step, world: Track, doubted: Set[SegmentKey]
+    earlier: Mapping[SegmentKey, ParticleFilter],
+    step: Step,
+    world: Track | None,
+    classes: _core.NlosBiasClasses,
+    doubted: Set[SegmentKey] = frozenset(),
 ) -> tuple[dict[SegmentKey, ParticleFilter], _core.NlosBiasClasses]:
     """Return the filters at the time of ``step``, one for each segment that it has a time ``valid_from`` for.
 
-    They use the ranges to the members of the ``world`` track, except for the ``doubted`` ones. Also returns that
-    track's classes of the obstacles' NLOS bias, after these ranges have weighed them.
+    They use the walls, and the ranges to the members of the ``world`` track except for the ``doubted`` ones. Also
+    returns the ``classes`` of the obstacles' NLOS bias, after these ranges have weighed them.
     """
     filters = {key: _resume(earlier.get(key), since, step.now) for key, since in step.valid_from.items()}
     low = max(step.now - MONTE_CARLO.history_s, step.low)
     own = (single_component(step.segments[key], max(each.since, low), step.now) for key, each in filters.items())
     paths = {key: path for each in own for key, path in each.sequences.items()}
-    component = Component({**clip(world.paths, floor(low * KEYFRAMES_PER_SECOND)), **paths})
-    peers = {key: sigma for key, sigma in _measure_sigmas(step, world).items() if key not in doubted}
+    located = {} if world is None else clip(world.paths, floor(low * KEYFRAMES_PER_SECOND))
+    component = Component({**located, **paths})
+    members = {} if world is None else _measure_sigmas(step, world)
+    peers = {key: sigma for key, sigma in members.items() if key not in doubted}
     core = _core.ParticleFilter(MONTE_CARLO, load_into_core(step.view, component), low, step.now)
-    classes = world.nlos_bias_classes
     for key, particle_filter in filters.items():
         if particle_filter.cloud is None or particle_filter.keyframe < paths[key].first:
             particle_filter = ParticleFilter(
