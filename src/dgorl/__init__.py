@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     )
     from dgorl.estimator.output.chain import chain
     from dgorl.guard.goals import Progress
+    from dgorl.guard.groups.group import Group
     from dgorl.guard.guard import Guard
     from dgorl.guard.intervention import Intervention, InterventionCause
     from dgorl.live.client.client import Client
@@ -114,6 +115,7 @@ __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python
     "Fix",
     "FormationEdge",
     "FreshData",
+    "Group",
     "Guard",
     "Height",
     "Hub",
@@ -201,6 +203,7 @@ _MODULES = {
     "body": ("Body",),
     "drive_permit": ("Permit", "StopReason"),
     "guard.goals": ("Progress",),
+    "guard.groups.group": ("Group",),
     "guard.guard": ("Guard",),
     "guard.intervention": ("Intervention", "InterventionCause"),
     "sensing.kinds": ("relative_position",),

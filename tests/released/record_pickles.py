@@ -102,6 +102,7 @@ def instances() -> Iterator[Any]:
     troubles = ("LateData", "LateCommands", "StuckRadio", "DeadBand")
     yield from (make(name, at=1.0, delay=0.5, speed=0.1) for name in troubles)
     yield make("FreshData", ranges=((0.1, 4.0),))
+    yield make("Group", leader="r1", slots={"r2": (0.0, 1.5)})
     yield make("Body", speed=0.5)
     yield make("Intervention", cause="peer", reason="r2 is 0.70 m away")
     yield make("Permit", stop_reason="none", reason="", speed_limit=0.1, valid_until=7.0, margin=3.0, close_peers=())

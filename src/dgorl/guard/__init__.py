@@ -6,8 +6,11 @@
 obstacle too, and walls are ``points``. All of them limit the speed in each direction, with the measured ``response`` of
 the base.
 
+In the team frame, the boundary and the ``resting_places`` of dead robots allow for its ``drift``.
+
 A route comes from ``goals``, or from the ``intent`` behind a command. The ``planner`` chooses one of the paths that the
-body has in ``gaits`` or ``arcs``, the ``driver`` makes that a command, and ``guard`` joins these steps.
+body has in ``gaits`` or ``arcs``, the ``driver`` makes that a command, and ``guard`` joins these steps. The members
+of ``groups`` get their commands from that package instead.
 
 Planar vectors are complex numbers x + iy.
 """

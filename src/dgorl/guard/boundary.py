@@ -1,14 +1,17 @@
-"""A polygon in the world frame, whose edges are obstacles."""
+"""A polygon in the team frame, whose edges are obstacles."""
 
 from cmath import isfinite, rect
 from collections.abc import Sequence
+from math import hypot
 
 from dgorl.errors import ConfigurationError
-from dgorl.estimate import TeamPose
+from dgorl.estimate import Estimate, TeamPose
 from dgorl.geometry.ellipse import major_sigma
+from dgorl.guard.drift import Drift
 from dgorl.guard.intervention import InterventionCause
 from dgorl.guard.obstacles import Obstacle
 from dgorl.guard.tuning import TUNING
+from dgorl.measurements import WORLD
 
 _REMEDY = "give at least three corners (x, y) in meters and in order, as [(0, 0), (8, 0), (8, 5), (0, 5)]"
 
@@ -26,6 +29,19 @@ class Boundary:
         if not all(map(isfinite, points)) or area == 0:
             raise ConfigurationError(f"the boundary encloses no finite area; {_REMEDY}")
         self._outward = -1j if area > 0 else 1j
+        self._drift = Drift()
+        self._is_in_world = False
+
+    def accepts(self, estimate: Estimate) -> bool:
+        """Take the next estimate, and return whether it has the pose that the corners need.
+
+        They are in the world frame if the team has one, or has a site map and so is waiting for one.
+        """
+        own = estimate.team_pose
+        self._is_in_world |= estimate.world_verdict is not None or (own is not None and own.frame == WORLD)
+        if own is not None and not self._is_in_world:
+            self._drift.follow(estimate, own)
+        return own is not None and (own.frame == WORLD or not self._is_in_world)
 
     def find_obstacles(self, own: TeamPose, radius: float) -> list[Obstacle]:
         """Return the nearest point of each edge for a robot with this radius. A robot outside may only return."""
@@ -37,12 +53,15 @@ class Boundary:
         if not self._contains(here):
             offsets = [min(offsets, key=lambda each: abs(each[0]))]
             sign = -1.0
-        radius += TUNING.pose_margin_m + TUNING.pose_sigmas * major_sigma(xx, xy, yy)
+        drift_m = 0.0 if self._is_in_world else self._drift.find_sigma(here)
+        radius += TUNING.pose_margin_m + TUNING.pose_sigmas * hypot(major_sigma(xx, xy, yy), drift_m)
+        remark = f", and the team frame may have drifted by {TUNING.pose_sigmas * drift_m:.1f} m" if drift_m else ""
         found = []
         for offset, along in offsets:
             outward = sign * offset if offset else along * self._outward
             ray = outward / abs(outward) * rect(1.0, -heading)
-            found.append(Obstacle.at(InterventionCause.BOUNDARY, None, sign * abs(offset), radius, ray, tt))
+            edge = Obstacle.at(InterventionCause.BOUNDARY, None, sign * abs(offset), radius, ray, tt)
+            found.append(edge._replace(remark=remark))
         return found
 
     def _contains(self, point: complex) -> bool:

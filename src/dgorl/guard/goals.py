@@ -5,7 +5,7 @@ from enum import StrEnum
 from math import inf, sqrt
 from typing import NamedTuple
 
-from dgorl.estimate import Estimate, Status
+from dgorl.estimate import Estimate, Status, TeamFrameStatus
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.located import read_pose
 from dgorl.guard.lookout import Scene
@@ -50,7 +50,8 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
     if frame == WORLD or (frame == TEAM and frame not in estimate.peers):
         own = estimate.team_pose
         if own is None or (frame == WORLD and own.frame != WORLD):
-            return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a pose in the {frame} frame")
+            reason = f"the goal needs a pose in the {frame} frame; {_advise(estimate, frame)}"
+            return Intervention(InterventionCause.NO_GOAL_POSE, reason)
         x, y, heading = own.pose.tolist()
         return Goal((point - complex(x, y)) * rect(1.0, -heading), _find_sigma(own.covariance))
     peer = estimate.peers.get(frame)
@@ -59,7 +60,7 @@ def locate_goal(estimate: Estimate, point: complex, frame: str | None) -> Goal |
     is_usable = peer.status is Status.TRACKED or (peer.status is Status.POSITION and not point)
     if not is_usable or peer.pose is None or peer.covariance is None:
         reason = f"the goal needs the {'pose' if point else 'position'} of {frame}, whose status is {peer.status}"
-        return Intervention(InterventionCause.NO_GOAL_POSE, reason, frame)
+        return Intervention(InterventionCause.NO_GOAL_POSE, f"{reason}; {peer.resolve_by or 'wait'}", frame)
     if peer.age > TUNING.oldest_own_odometry_s:  # Its predicted pose would lead on although it may have stopped.
         return Intervention(InterventionCause.NO_GOAL_POSE, f"the data of {frame} is {peer.age:.1f} s old", frame)
     x, y, heading = peer.pose.tolist()
@@ -85,6 +86,22 @@ def locate_height(estimate: Estimate, z: float, frame: str | None) -> float | In
     if peer.z is None or peer.age > TUNING.oldest_own_odometry_s:
         return Intervention(InterventionCause.NO_GOAL_POSE, f"the goal needs a recent height of {frame}", frame)
     return z + peer.z
+
+
+def _advise(estimate: Estimate, frame: str) -> str:
+    """Return what gives the robot its pose in the team's or the world's frame."""
+    status = estimate.team_frame_status
+    if status is TeamFrameStatus.NOT_LOCATED and estimate.maneuvers:
+        return "the team must drive its maneuvers"
+    if estimate.team_pose is not None:
+        return "set the pose of one robot, or add anchors"
+    if status is TeamFrameStatus.UNCERTAIN:
+        return "its pose is too uncertain, so set it, report a dock, or add anchors"
+    if status is TeamFrameStatus.OWN_ODOMETRY_LATE:
+        return "check the robot's odometry"
+    if frame == WORLD or WORLD in estimate.peers:
+        return f"its status is {status}, so set its pose"
+    return f"its status is {status}, so check the reference robot, and come into range of it"
 
 
 def _explain_unknown(frame: str) -> Intervention:

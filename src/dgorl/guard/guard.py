@@ -12,6 +12,10 @@ from dgorl.estimate import Estimate, Maneuver
 from dgorl.guard.boundary import Boundary
 from dgorl.guard.driver import Driver
 from dgorl.guard.goals import TEAM, Approach, Arrival, Goal, Progress, locate_goal, locate_height
+from dgorl.guard.groups.group import Group, check_groups
+from dgorl.guard.groups.loads import Loads
+from dgorl.guard.groups.member import Destination, Member
+from dgorl.guard.groups.outline import Motion
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Lookout, Overrides, Scene, check_estimate
 from dgorl.guard.points import read_points
@@ -32,7 +36,7 @@ class Guard:
 
     The size and the limits of the robots come from the setting ``bodies``, by way of the estimate. ``radius`` and
     ``deceleration`` override those of this robot, in meters and m/s². Each peer has at least the ``peer_radius``.
-    ``boundary`` lists the corners (x, y) of a polygon in the world frame that the robot must not leave. Invalid values
+    ``boundary`` lists the corners (x, y) of a polygon in the team frame that the robot must not leave. Invalid values
     raise ConfigurationError.
 
     The guard knows only peers with a radio, the site map and the points that it is given. It is no certified
@@ -60,6 +64,20 @@ class Guard:
         self._lookout = Lookout(overrides, None if boundary is None else Boundary(boundary))
         self._driver = Driver()
         self._arrival = Arrival()
+        self._groups: tuple[Group, ...] = ()
+        self._loads: Loads | None = None
+        self._member: Member | None = None
+
+    def declare(self, *groups: Group) -> None:
+        """Replace the groups that exist. Call it on every robot, at any time. Without an argument, none exists.
+
+        A member's goals and commands are then those of its whole group. Other robots keep clear of the load.
+        """
+        check_groups(groups)
+        if groups != self._groups:
+            self._groups = groups
+            self._loads = None
+            self._member = None
 
     def go_to(
         self,
@@ -76,7 +94,10 @@ class Guard:
         The point is in the robot's own frame, or in the ``frame`` "team", "world" or that of a peer with this name.
         Without the pose that this needs, the robot drives its maneuver. ``progress`` says how it fares.
         """
-        scene, wish = self._pursue(estimate, x, y, speed, frame, points)
+        destination, fault = _read_destination(x, y, speed, frame)
+        if (carried := self._carry(estimate, destination, points, fault, slides=False)) is not None:
+            return carried.velocity.real, carried.turn_rate
+        scene, wish = self._pursue(estimate, destination, points, fault)
         if scene is None:
             return 0.0, 0.0
         if isinstance(wish, Approach):
@@ -100,7 +121,10 @@ class Guard:
 
         The robot turns only in a maneuver.
         """
-        scene, wish = self._pursue(estimate, x, y, speed, frame, points)
+        destination, fault = _read_destination(x, y, speed, frame)
+        if (carried := self._carry(estimate, destination, points, fault, slides=True)) is not None:
+            return carried.velocity.real, carried.velocity.imag, 0.0
+        scene, wish = self._pursue(estimate, destination, points, fault)
         if scene is None:
             return 0.0, 0.0, 0.0
         if isinstance(wish, Approach):
@@ -124,7 +148,10 @@ class Guard:
         Raises ValueError for the estimate of another robot.
         """
         _expect_numbers(v=v, omega=omega)
-        scene = self._assess(estimate, abs(v), points, None if isfinite(v) and isfinite(omega) else _INVALID)
+        fault = None if isfinite(v) and isfinite(omega) else _INVALID
+        if (carried := self._carry(estimate, Motion(complex(v), omega), points, fault, slides=False)) is not None:
+            return carried.velocity.real, carried.turn_rate
+        scene = self._assess(estimate, abs(v), points, fault)
         if scene is None:
             return 0.0, 0.0
         v, omega = self._driver.steer(scene, self._lookout.response, v, omega)
@@ -140,7 +167,10 @@ class Guard:
         """
         _expect_numbers(vx=vx, vy=vy)
         wanted = complex(vx, vy)
-        scene = self._assess(estimate, abs(wanted), points, None if isfinite(wanted) else _INVALID)
+        fault = None if isfinite(wanted) else _INVALID
+        if (carried := self._carry(estimate, Motion(wanted), points, fault, slides=True)) is not None:
+            return carried.velocity.real, carried.velocity.imag
+        scene = self._assess(estimate, abs(wanted), points, fault)
         if scene is None:
             return 0.0, 0.0
         velocity = self._lookout.response.send(self._driver.slide(scene, wanted), None, scene.permitted_speed)
@@ -186,7 +216,8 @@ class Guard:
     ) -> Scene | None:
         """Return what an estimate allows, or None if the robot must stop. So it must if its wish has a ``fault``."""
         given = read_points(points)
-        found = _NO_ESTIMATE if estimate is None else self._lookout.assess(estimate, 0.0 if fault else speed, given)
+        speed = 0.0 if fault else speed
+        found = _NO_ESTIMATE if estimate is None else self._lookout.assess(estimate, speed, given, self._loads)
         if isinstance(found, Scene) and fault is None:
             self.must_stop = False
             self.intervention = None
@@ -196,20 +227,50 @@ class Guard:
         self._lookout.response.send(0j, 0.0, 0.0)
         return None
 
+    def _carry(
+        self,
+        estimate: Estimate | None,
+        wish: Motion | Destination,
+        points: ArrayLike,
+        fault: Intervention | None,
+        *,
+        slides: bool,
+    ) -> Motion | None:
+        """Return the robot's part in the wish of its group, or None if it belongs to none."""
+        if (member := self._find_member(estimate)) is None:
+            return None
+        scene = self._assess(estimate, 0.0 if fault else member.find_top_speed(wish), points, fault)
+        if estimate is None or scene is None:
+            self.progress = Progress.NO_POSE if estimate is None else Progress.BLOCKED
+            return member.stop(self.intervention, self.progress)
+        response = self._lookout.response
+        velocity, omega = member.command(estimate, scene, wish, response.find_pending_turn(), slides=slides)
+        self.intervention = member.intervention
+        self.progress = member.progress
+        if slides:
+            return Motion(response.send(velocity, None, scene.permitted_speed))
+        return Motion(*response.drive(velocity.real, omega, scene.permitted_speed, scene.body.turn_rate))
+
+    def _find_member(self, estimate: Estimate | None) -> Member | None:
+        if self._groups and estimate is not None:
+            check_estimate(estimate)
+            if self._loads is None or self._loads.bodies != estimate.bodies:
+                self._loads = Loads(self._groups, estimate.robot, estimate.bodies)
+                self._member = None if self._loads.own is None else Member(*self._loads.own, estimate.robot)
+        return self._member
+
     def _pursue(
-        self, estimate: Estimate | None, x: float, y: float, speed: float, frame: str | None, points: ArrayLike
+        self, estimate: Estimate | None, destination: Destination, points: ArrayLike, fault: Intervention | None
     ) -> tuple[Scene | None, Approach | Maneuver]:
         """Return the scene, and what the robot should do in it to reach a point."""
-        _expect_numbers(x=x, y=y, speed=speed)
-        expect(frame, str | None, 'frame must be "team", "world", the name of a peer or None')
-        point = complex(x, y)
-        fault = None if abs(x) + abs(y) < _FARTHEST_M and 0 <= speed < inf else _INVALID_GOAL
+        point, frame, speed = destination
         goal: Goal | Intervention = _NO_ESTIMATE
         maneuver = None
         if estimate is not None and fault is None:
             check_estimate(estimate)
             goal = locate_goal(estimate, point, frame)
-            maneuver = _find_maneuver(estimate, goal, frame, speed)
+            is_starting = estimate.stamp < self._lookout.surroundings.started_at + TUNING.starting_s
+            maneuver = _find_maneuver(estimate, goal, frame, speed, is_starting=is_starting)
         scene = self._assess(estimate, speed if maneuver is None else abs(maneuver.v), points, fault)
         self.progress = Progress.DRIVING if isinstance(goal, Goal) else Progress.NO_POSE
         if scene is None:
@@ -233,16 +294,28 @@ class Guard:
             self.intervention = wish.occupant or self.intervention
 
 
+def _read_destination(x: float, y: float, speed: float, frame: str | None) -> tuple[Destination, Intervention | None]:
+    """Return the arguments of ``go_to``, and what is wrong with their values."""
+    _expect_numbers(x=x, y=y, speed=speed)
+    expect(frame, str | None, 'frame must be "team", "world", the name of a peer or None')
+    is_valid = abs(x) + abs(y) < _FARTHEST_M and 0 <= speed < inf
+    return Destination(complex(x, y), frame, speed), None if is_valid else _INVALID_GOAL
+
+
 def _expect_numbers(**values: object) -> None:
     for name, value in values.items():
         if not hasattr(value, "__float__"):
             raise TypeError(f"the guard's {name} must be a number, not {type(value).__name__}")
 
 
-def _find_maneuver(estimate: Estimate, goal: Goal | Intervention, frame: str | None, speed: float) -> Maneuver | None:
+def _find_maneuver(
+    estimate: Estimate, goal: Goal | Intervention, frame: str | None, speed: float, *, is_starting: bool
+) -> Maneuver | None:
     """Return the maneuver that gains the pose which a goal needs, or that keeps the pose of its peer."""
     maneuver = estimate.maneuvers.get(estimate.robot)
     is_slot = frame != WORLD and frame in estimate.peers
+    if is_starting and frame == TEAM and maneuver is not None and maneuver[:2] == _STANDING[:2]:
+        return _STANDING  # This rest measures the gyro's bias, which would otherwise turn the whole frame.
     if isinstance(goal, Goal) and (maneuver is None or not is_slot):
         return None
     if maneuver is None or not speed or not (is_slot or frame in (TEAM, WORLD)):

@@ -18,6 +18,9 @@ class InterventionCause(StrEnum):
     WALL = "wall"
     POINT = "point"
     NO_GOAL_POSE = "no_goal_pose"
+    GROUP = "group"
+    NEEDS_MOTION = "needs_motion"
+    LOAD = "load"
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from dgorl.drive_permit import HARMLESS_SPEED, Permit, StopReason
 from dgorl.errors import expect
 from dgorl.estimate import Estimate
 from dgorl.guard.boundary import Boundary
+from dgorl.guard.groups.loads import Loads
 from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits
@@ -24,7 +25,9 @@ from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.se2 import Array
 
 _NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
-_NO_WORLD_POSE = Intervention(InterventionCause.NO_WORLD_POSE, "a boundary needs a world pose; set the robot's pose")
+_NO_WORLD_POSE = Intervention(
+    InterventionCause.NO_WORLD_POSE, "a boundary needs a pose in its frame; set the robot's pose"
+)
 _LOST_AMONG_WALLS = Intervention(InterventionCause.NO_WORLD_POSE, "the walls need a world pose; set the robot's pose")
 _WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
 """The stops of the permit that also apply in a team without a world frame."""
@@ -44,6 +47,7 @@ class Scene(NamedTuple):
     """That speed, or less among peers that may be anywhere."""
     why_slow: Intervention | None
     body: Body
+    radius: float
     position: complex
     heading: complex
     """The robot's, along the axes of its odometry. The heading is a unit vector."""
@@ -106,7 +110,7 @@ class Lookout:
         self._stamp = -inf
         self._first_seen_at = 0.0
 
-    def assess(self, estimate: Estimate, speed: float, given: Vectors) -> Scene | Intervention:
+    def assess(self, estimate: Estimate, speed: float, given: Vectors, loads: Loads | None) -> Scene | Intervention:
         """Take the next estimate and the user's points. Return what they allow at a speed in m/s, or why to stop."""
         self._check(estimate)
         elapsed_s, age = self._advance(estimate)
@@ -116,7 +120,8 @@ class Lookout:
         self.response.take(estimate, elapsed_s, self._overrides.find_deceleration(estimate))
         brakes = self.find_brakes(estimate)
         twist = self.response.find_twist(estimate)
-        obstacles = self.surroundings.observe(estimate, twist, brakes, min(speed, TUNING.fastest_speed), radius)
+        beyond_m = brakes.distance(min(speed, TUNING.fastest_speed)) + (0.0 if loads is None else loads.reach_m)
+        obstacles = self.surroundings.observe(estimate, twist, brakes, beyond_m, radius)
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
             self.surroundings = Surroundings(self._overrides.find_contact)
@@ -124,6 +129,14 @@ class Lookout:
             return stop
         points, cautions = self._find_walls(estimate, radius)
         points += self.surroundings.regions
+        cautions += self.surroundings.cautions
+        if loads is not None:
+            obstacles = [each for each in obstacles if each.name not in loads.members]
+            points = [each for each in points if each.name not in loads.members]
+            cautions = [each for each in cautions if each[1].peer not in loads.members]
+            outlines, unplaced = loads.observe(estimate, self.surroundings.peers.records, radius)
+            points += outlines
+            cautions += unplaced
         if len(given):
             points.append(Points(InterventionCause.POINT, given, radius + TUNING.pose_margin_m))
         if self._boundary is not None and estimate.team_pose is not None:
@@ -133,7 +146,7 @@ class Lookout:
             speed = permit.speed_limit
             why_slow = Intervention(InterventionCause.PERMIT, f"the permit limits the speed to {speed:g} m/s")
         top_speed = speed
-        for room, why in (*self.surroundings.cautions, *cautions):
+        for room, why in cautions:
             if (limit := max(brakes.speed(room), TUNING.harmless_speed)) < top_speed:
                 top_speed = limit
                 why_slow = why
@@ -141,7 +154,7 @@ class Lookout:
         delay_s = self.response.latency.excess_s
         trail = self.surroundings.peers.trail
         pose = trail.position, trail.heading
-        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, *pose, elapsed_s)
+        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, radius, *pose, elapsed_s)
 
     def limit_climb(self, estimate: Estimate, vz: float) -> tuple[float, str | None]:
         """Return the safe part of a vertical speed in m/s, and the peer that limits it."""
@@ -187,7 +200,7 @@ class Lookout:
             return _NO_ODOMETRY
         if permit is not None and _demands_stop(permit):
             return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
-        if self._boundary is not None and (estimate.team_pose is None or estimate.team_pose.frame != WORLD):
+        if self._boundary is not None and not self._boundary.accepts(estimate):
             return _NO_WORLD_POSE
         return None
 

@@ -30,6 +30,7 @@ _SUBJECTS = {
     InterventionCause.BOUNDARY: "the boundary is",
     InterventionCause.WALL: "a wall of the site map is",
     InterventionCause.POINT: "one of the given points is",
+    InterventionCause.LOAD: "the load of {} is",
     InterventionCause.PEER: "{} is",
     InterventionCause.UNLOCATED_PEER: "by the distance and the age of its ranges, {} may be",
     InterventionCause.SILENT_PEER: "{} has fallen silent, and was left",
@@ -59,6 +60,7 @@ class Obstacle(NamedTuple):
     """Returns its possible positions and velocities, unless its bearing is normal."""
     clearance: float | None = None
     """The distance that a path keeps from each of those, if that is not the ``radius``."""
+    remark: str = ""
 
     def sample(self) -> tuple[Vectors, Vectors]:
         """Return ``SAMPLES`` equally probable positions and velocities."""
@@ -87,7 +89,7 @@ class Obstacle(NamedTuple):
     def explain(self) -> Intervention:
         """Return the intervention that this obstacle causes."""
         subject = _SUBJECTS[self.cause].format(self.name)
-        return Intervention(self.cause, f"{subject} {abs(self.distance):.2f} m away", self.name)
+        return Intervention(self.cause, f"{subject} {abs(self.distance):.2f} m away{self.remark}", self.name)
 
 
 class Brakes(NamedTuple):

@@ -16,6 +16,7 @@ from dgorl.guard.particles import Particles, Place, Summary
 from dgorl.guard.peer_list import Caution, Contact, PeerList, is_far
 from dgorl.guard.peer_record import PeerRecord
 from dgorl.guard.points import Points
+from dgorl.guard.resting_places import RestingPlaces
 from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
 
@@ -41,19 +42,21 @@ class Surroundings:
         self.peers = PeerList(contact)
         self._watches = defaultdict[str, _Watch](_Watch)
         self._particles = Particles()
-        self._started_at = inf
+        self._resting_places = RestingPlaces()
+        self.started_at = inf
+        """The time of the first estimate in seconds."""
         self.cautions: list[Caution] = []
         """The peers of the last estimate that limit the speed in every direction."""
         self.regions: list[Points] = []
         """Where silent peers may stand whose particles know more than the ring of their last range."""
 
-    def observe(self, estimate: Estimate, twist: Twist, brakes: Brakes, speed: float, radius: float) -> list[Obstacle]:
-        """Take the next estimate of a robot with this twist and radius. Return the peers that matter at a speed."""
+    def observe(self, estimate: Estimate, twist: Twist, brakes: Brakes, room_m: float, radius: float) -> list[Obstacle]:
+        """Take the next estimate of a robot with this twist and radius. Return the peers near the room it needs."""
         step = self.peers.take(estimate, twist=twist)
         now = estimate.stamp
-        self._started_at = min(self._started_at, now)
+        self.started_at = min(self.started_at, now)
         records = self.peers.records
-        beyond_m = brakes.distance(speed) + TUNING.reach_m
+        beyond_m = room_m + TUNING.reach_m
         obstacles = []
         unplaced = {}
         self.regions = []
@@ -64,7 +67,10 @@ class Surroundings:
             if located is not None and located.distance < reach_m:
                 obstacles.append(located)
             self._start_or_drop(record, now, reach_m, is_located=located is not None)
-            if located is None and record.evidence.is_silent and not is_far(peer, reach_m):
+            resting = self._resting_places.take(record, estimate, step.elapsed_s)
+            if resting is not None:
+                self.regions.append(resting)
+            elif located is None and record.evidence.is_silent and not is_far(peer, reach_m):
                 unplaced[name] = self.peers.find_ring(record, peer, reach_m) or self._await_ranges(record, now)
         for name in self._watches.keys() - records.keys():
             self._particles.drop(name)
@@ -95,7 +101,7 @@ class Surroundings:
     def _await_ranges(self, record: PeerRecord, now: float) -> Caution | None:
         """A member without any evidence may be far away or switched off, so it slows the robot only at first."""
         has_evidence = record.ranges.distance < inf or record.location is not None
-        if has_evidence or now - self._started_at >= TUNING.first_ranges_s:
+        if has_evidence or now - self.started_at >= TUNING.first_ranges_s:
             return None
         reason = f"no range to {record.name} has arrived yet"
         return Caution(0.0, Intervention(InterventionCause.UNLOCATED_PEER, reason, record.name))

@@ -23,6 +23,8 @@ class GuardTuning:
     """The speed in m/s wherever something may be. It is harmless even if the base drives 15 % too fast."""
     first_ranges_s: float = 3.0
     """The robot has that speed for this long after its start, unless it has ranges to all members by then."""
+    starting_s: float = 6.0
+    """For this long after its start, a robot with a goal in the team frame takes the rests of its maneuvers."""
 
     assumed_latency_s: float = 1.0
     """A base follows its commands this late, until its odometry has shown otherwise."""
@@ -70,6 +72,10 @@ class GuardTuning:
     """Within this many σ of a sample of that place, the robot has the harmless speed."""
     out_of_reach_m: float = 15.0
     """A peer that has traveled this far without any range has left the reach of the radios."""
+    reach_share: float = 0.9
+    """One that falls silent beyond that distance, and beyond this share of the longest range, may still be driving."""
+    longest_wait_s: float = 60.0
+    """A robot waits this long before a dead peer's place in the team frame. Somebody may have taken the peer away."""
     wall_gap_m: float = 0.05
     """The gap to a mapped wall. It is small, so that a robot fits through doors."""
 
@@ -105,6 +111,9 @@ class GuardTuning:
     turn_scale_sigma: float = 0.03
     veer_sigma: float = 0.015
     """The robot's own heading errs by this share of its turns, and by this many radians per meter."""
+    wheel_walk: float = 0.01
+    gyro_walk: float = 0.002
+    """The heading of a team frame also errs at random, by this many radians per √m with wheels, and with a gyro."""
     commanded_drift: float = 0.3
     """If only its commands tell its motion, that heading errs by this many radians per √rad."""
     ring_drift: float = 0.05

@@ -8,12 +8,14 @@ from math import inf, isfinite
 from dgorl.body_settings import body_of
 from dgorl.drive_permit import StopReason
 from dgorl.estimate import Estimate
+from dgorl.guard.groups.group import Group
 from dgorl.guard.guard import Guard
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.io.text import printable
 from dgorl.live.client.newest import NewestEstimate
 from dgorl.live.ros2.command_topics import Command, CommandTopics, Velocity
 from dgorl.live.ros2.goal_topic import Goal, GoalTopic
+from dgorl.live.ros2.group_topic import GroupTopic
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings
 from dgorl.live.telemetry.report import Prediction, Report, read_output
@@ -28,7 +30,7 @@ log = logging.getLogger("dgorl.ros2")
 
 
 class CommandGuard:
-    """Guards one robot. Its topics `goal`, `guard` and `progress` have a ``prefix``. Raises RuntimeError as the node.
+    """Guards one robot. Its own topics, such as `goal`, have a ``prefix``. Raises RuntimeError as the node.
 
     Any thread may call its methods. With ``subscribe_early``, it subscribes before it has discovered the controller.
     """
@@ -49,12 +51,15 @@ class CommandGuard:
         self._expires_at = -inf
         """The end of the wanted command on the monotonic clock."""
         self._refusal: Intervention | None = None
+        self._invalid_groups: Intervention | None = None
+        """A robot that may carry a load must not drive alone, so it stands until a valid declaration arrives."""
         self._is_closed = False
         self._lock = threading.Lock()
         self._topics = CommandTopics(settings, own, node, self._take_command)
         node.advertise(prefix + "guard", REASON)
         node.advertise(prefix + "progress", REASON)
         self._goals = GoalTopic(settings, node, prefix + "goal", self._take_goal)
+        GroupTopic(node, prefix + "groups", self._take_groups)
         if subscribe_early:
             self._topics.assume_types()
         self.discover()
@@ -84,7 +89,7 @@ class CommandGuard:
                 self._wanted = None
             try:
                 velocity = self._steer(self._newest.get())
-                why = self._refusal or self._guard.intervention
+                why = self._invalid_groups or self._refusal or self._guard.intervention
             except Exception:  # The base would keep its last command.
                 log.exception("the guard has failed, so the robot stops")
                 velocity, why = _STOP, _FAILED
@@ -122,6 +127,13 @@ class CommandGuard:
             log.warning("a goal stops the robot", extra={"fields": {"why": goal.reason}})
         self._check_at_once()
 
+    def _take_groups(self, groups: list[Group] | Intervention) -> None:
+        with self._lock:
+            self._invalid_groups = groups if isinstance(groups, Intervention) else None
+            if not isinstance(groups, Intervention):
+                self._guard.declare(*groups)
+        self._check_at_once()
+
     def _take_command(self, command: Command) -> None:
         age = max(self._now() - command.stamp, 0.0)
         refusal = _find_refusal(command, age)
@@ -145,6 +157,8 @@ class CommandGuard:
             self._goals.follow(estimate)
             if estimate.permit is not None and estimate.permit.stop_reason is StopReason.CARRIED:
                 self._goal = None
+        if self._invalid_groups is not None:
+            return self._filter(estimate, _STOP)
         if self._goal is None:
             return self._filter(estimate, _STOP if self._wanted is None else self._wanted.velocity)
         point = self._goals.locate(self._goal)

@@ -257,3 +257,30 @@ def test_the_service_moved_ends_the_goal(tmp_path: Path) -> None:
         bridge._guard.check()
         assert last(node) == (0, 0, 0, 0)
         assert node.published["/dgorl/r1/progress"][-1]["data"] == ""
+
+
+def declare(node: FakeNode, text: str) -> None:
+    node.deliver("/groups", message(TYPES, "std_msgs/msg/String", {"data": text}))
+
+
+def test_a_group_is_declared_and_dissolved_on_a_topic(guarded) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    declare(node, "[{leader: r1, slots: {r2: [0, 1.5]}}]")
+    node.deliver("/wanted", twist(0.5))
+    assert last(node) == (0, 0, 0, 0)
+    assert node.published["/guard"][-1]["data"].startswith("group: r2 is 9.1 m from its slot")
+    declare(node, "[]")
+    assert last(node) == (0.5, 0, 0, 0)
+
+
+@pytest.mark.parametrize("text", ["", "[{", "[r1]", "[{leader: r1}]", "[{leader: r1, slots: {r2: 1}}]", "[{1: 2}]"])
+def test_an_invalid_group_stops_the_robot_until_a_valid_one_arrives(guarded, text: str) -> None:
+    node, guard = guarded
+    guard.take_update(line(0.0, 9.0))
+    declare(node, text)
+    node.deliver("/wanted", twist(0.5))
+    assert last(node) == (0, 0, 0, 0)
+    assert node.published["/guard"][-1]["data"].startswith("invalid_command: the groups are invalid")
+    declare(node, "[]")
+    assert last(node) == (0.5, 0, 0, 0)
