@@ -73,6 +73,7 @@ nav:
       - guide/recover.md
       - guide/troubleshooting.md
       - guide/steer.md
+      - guide/jobs.md
   - Tasks:
       - how-to/install-python.md
       - how-to/python.md
@@ -108,6 +109,7 @@ nav:
       - reference/interruptions.md
       - reference/maneuvers.md
       - reference/guard.md
+      - reference/groups.md
       - reference/outputs.md
       - reference/events.md
       - reference/doctor.md

@@ -1,4 +1,4 @@
-"""Measure DGORL and rewrite the tables of docs/results.md, docs/paper.md and benchmarks/RESULTS.md.
+"""Measure DGORL and rewrite the tables of the manual and of benchmarks/RESULTS.md.
 
 Each section is saved as soon as it is finished. Sections that are not measured keep their text.
 The README's table is then renewed from docs/results.md.
@@ -29,6 +29,7 @@ from benchmarks import (
     guard,
     hazards,
     heights,
+    jobs,
     live,
     paper,
     prediction,
@@ -54,6 +55,7 @@ from dgorl.io.output_files import atomic_file
 
 PAGE = Path(__file__).parents[1] / "docs" / "results.md"
 PAPER_PAGE = PAGE.with_name("paper.md")
+JOBS_PAGE = PAGE.parent / "guide" / "jobs.md"
 FURTHER_PAGE = Path(__file__).with_name("RESULTS.md")
 CHANGELOG = Path(__file__).parents[1] / "CHANGELOG.md"
 README = CHANGELOG.with_name("README.md")
@@ -86,6 +88,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "active": active.measure,
     "dead_leader": guard.measure_dead_leader,
     "troubles": guard.measure_troubles,
+    "jobs": jobs.measure,
+    "job_troubles": jobs.measure_troubles,
     "guard_speed": guard.measure_speed,
     "speed": speed.measure,
     "prediction": prediction.measure,
@@ -146,6 +150,8 @@ def page_of(name: str) -> Path:
     """Return the page on which a section stands."""
     if name == "claims":
         return PAPER_PAGE
+    if name == "jobs":
+        return JOBS_PAGE
     return PAGE if name in IN_MANUAL else FURTHER_PAGE
 
 

@@ -118,3 +118,33 @@ def test_the_triangle_forms_in_another_simulator(options, largest_m):
     found = re.findall(r"is (\S+) m from its slot, and has touched: False", program("in_irsim.py", *options))
     assert len(found) == 2
     assert max(map(float, found)) < largest_m
+
+
+JOBS = ("formation", "coverage", "perimeter", "transport")
+
+
+def run_job(*arguments: object) -> tuple[list[float], float]:
+    """Return how far each robot has driven in a job, and the least distance of two."""
+    command = [sys.executable, "-m", "examples.jobs.hall", *map(str, arguments)]
+    done = subprocess.run(command, cwd=EXAMPLES.parent, env=ENVIRONMENT, capture_output=True, text=True, timeout=240)
+    assert done.returncode == 0, done.stderr
+    *driven, closest = map(float, re.findall(r"(?:has driven|closer than) (\S+) m", done.stdout))
+    return driven, closest
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("job", JOBS)
+def test_each_job_runs_in_another_simulator(job):
+    pytest.importorskip("irsim")
+    driven, closest = run_job(job, "--simulator", "ir-sim", "--seconds", 45)
+    assert len(driven) == 4
+    assert min(driven) > 5.0
+    assert closest > 0.4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("job", JOBS)
+def test_each_job_runs_against_live_agents(job):
+    driven, closest = run_job(job, "--simulator", "live", "--seconds", 60)
+    assert min(driven) > 5.0
+    assert closest > 0.4
