@@ -52,7 +52,9 @@ def find_shifts(rows: Array, known: Array, is_frozen: NDArray[np.bool_]) -> Arra
     intervals = np.diff(stamps, prepend=-np.inf)
     noise = _NOISE_SIGMAS * np.hypot(sigma, np.roll(sigma, 1))
     possible = noise + _SUDDEN_CLIMB_M_S * intervals + _ACCELERATION_M_S2 * intervals**2
-    follows_gap = intervals > np.maximum(_core.SHORTEST_HEIGHT_GAP_S, _core.HEIGHT_GAP_FACTOR * np.roll(intervals, 1))
+    is_late = intervals > _core.HEIGHT_GAP_FACTOR * np.roll(intervals, 1)
+    # After a short gap, a small change is more likely a landing.
+    follows_gap = is_late & ((intervals > _core.SHORTEST_HEIGHT_GAP_S) | (np.abs(changes) > noise + _LEAST_STEP_M))
     has_restarted = follows_gap & (np.abs(z) < _RESTART_SHARE * np.abs(changes))
     is_sudden = has_restarted | (np.abs(changes) > possible)
     passed = _find_passed_steps(changes, intervals)

@@ -6,6 +6,7 @@ from math import inf
 import numpy as np
 
 from dgorl import _core
+from dgorl.estimator.store.height_noise import measure_variances, widen_sigmas
 from dgorl.estimator.store.height_steps import CONTEXT, find_frozen, find_shifts
 from dgorl.estimator.store.selection import UNREPORTED, second, select_excess
 from dgorl.estimator.store.tuning import STORE
@@ -20,7 +21,7 @@ class Heights:
     """The height measurements of one robot, as sorted rows of timestamp, height and standard deviation.
 
     If it ``removes_steps``, the heights continue across any step that the robot cannot have flown, and the rows
-    of a frozen source count as a gap.
+    of a frozen source count as a gap. Their σ is then at least the noise that they show.
     """
 
     def __init__(self, robot: str, *, removes_steps: bool = False) -> None:
@@ -30,6 +31,7 @@ class Heights:
         self._shifts = np.zeros(0)
         """The sum of the steps up to each row, in meters."""
         self._is_frozen = np.zeros(0, bool)
+        self._variances = np.zeros(0)
         self.began = inf
         """The time of the first height in seconds, which is kept when that is forgotten."""
 
@@ -55,15 +57,18 @@ class Heights:
         return float(np.nextafter(min(touched) - 1, inf))
 
     def _renew_shifts(self, first: int) -> None:
-        """Find the steps and the frozen rows again, from the row ``first`` on."""
+        """Find the steps, the frozen rows and the noise again, from the row ``first`` on."""
         context = max(first - CONTEXT, 0)
         renewed = np.zeros(len(self._rows) - context)
         is_frozen = np.zeros(len(renewed), bool)
+        variances = np.zeros(len(renewed))
         if self._removes_steps:
+            variances = measure_variances(self._rows[context:], self._variances[context:first])
             is_frozen = find_frozen(self._rows[context:], self._is_frozen[context:first])
             renewed = find_shifts(self._rows[context:], self._shifts[context:first], is_frozen)
         self._is_frozen = np.concatenate([self._is_frozen[:context], is_frozen])
         self._shifts = np.concatenate([self._shifts[:context], renewed])
+        self._variances = np.concatenate([self._variances[:context], variances])
 
     def at(self, stamps: Array, until: float) -> tuple[Array, Array]:
         """Return the heights (M,) at these timestamps and their variances, from the measurements up to ``until``.
@@ -86,6 +91,7 @@ class Heights:
         chosen = live[max(int(np.searchsorted(self._rows[live, 0], stamp, "left")) - 2, 0) :]
         rows = self._rows[chosen]
         rows[:, 1] -= self._shifts[chosen]
+        rows[:, 2] = widen_sigmas(rows[:, 2], self._variances[chosen])
         return rows
 
     def forget(self, before: float) -> None:
@@ -95,12 +101,14 @@ class Heights:
         self._rows = self._rows[is_kept]
         self._shifts = self._shifts[is_kept]
         self._is_frozen = self._is_frozen[is_kept]
+        self._variances = self._variances[is_kept]
 
     def rewind(self, since: float) -> None:
         """Drop the measurements after this time."""
         self._rows = self._rows[: np.searchsorted(self._rows[:, 0], since, "right")]
         self._shifts = self._shifts[: len(self._rows)]
         self._is_frozen = self._is_frozen[: len(self._rows)]
+        self._variances = self._variances[: len(self._rows)]
         self.began = self.began if self.began <= since else inf
 
 

@@ -115,3 +115,21 @@ def test_noise_has_no_steps(sigma):
     stamps = np.arange(1, 6000) / 10
     z = 5.0 + np.random.default_rng(0).normal(0.0, sigma, len(stamps))
     np.testing.assert_array_equal(stored(z, stamps), z)
+
+
+def test_a_restart_from_zero_is_removed_after_a_short_gap():
+    is_kept = (STAMPS < 10) | (STAMPS > 10.55)
+    z = CLIMB - CLIMB[105] * (STAMPS > 10)
+    np.testing.assert_allclose(stored(z[is_kept], STAMPS[is_kept]), CLIMB[is_kept], atol=0.2)
+
+
+@pytest.mark.parametrize(("noise", "expected"), [(0.02, 0.1), (0.1, 0.1), (0.3, 0.3)])
+def test_a_sigma_is_at_least_the_noise_that_the_heights_show_in_any_order(noise, expected):
+    z = CLIMB + np.random.default_rng(0).normal(0.0, noise, len(STAMPS))
+    measured = [Height("r1", *row) for row in zip(STAMPS.tolist(), z.tolist(), strict=True)]
+    whole, parts = Heights("r1", removes_steps=True), Heights("r1", removes_steps=True)
+    whole.add(measured)
+    for part in (measured[200:], measured[:50], measured[50:200]):
+        parts.add(part)
+    assert np.median(whole.since(10.0)[:, 2]) == pytest.approx(expected, rel=0.15)
+    np.testing.assert_array_equal(parts.since(0.0), whole.since(0.0))
