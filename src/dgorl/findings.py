@@ -50,6 +50,7 @@ class Code(StrEnum):
     INPUT_LATE = auto()
     CARRIED = auto()
     ANTENNA_DIFFERS = auto()
+    ANTENNAS_SWAPPED = auto()
     FRAME_MISMATCH = auto()
     TRANSFORM_CONFLICT = auto()
     CLOCK_SKEWED = auto()

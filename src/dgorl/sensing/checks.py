@@ -6,12 +6,14 @@ have been used, so they run inside the measurement store, which all of these sha
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from math import inf
 from threading import RLock
 from typing import Any
 
 from dgorl.configuration import Configuration
 from dgorl.measurements import Displacement, Measurement, Odometry
+from dgorl.sensing.antenna_wiring import WiringCheck
 from dgorl.sensing.check import Check
 from dgorl.sensing.faults import SensorFault
 from dgorl.sensing.fix_units import DegreeCheck
@@ -20,10 +22,10 @@ from dgorl.sensing.kinds import base_class, robots_of
 from dgorl.sensing.nlos_flags import FlagCheck
 from dgorl.sensing.screening import StreamScreen
 
-CHECKS: tuple[type[Check[Any]], ...] = (FlagCheck, DegreeCheck, HeightCheck)
-"""Each has its own class of measurements, and a row in the table of ``tests/integration/sensors/test_ways_in.py``."""
+CHECKS: tuple[type[Check[Any]], ...] = (FlagCheck, WiringCheck, DegreeCheck, HeightCheck)
+"""The table of ``tests/integration/sensors/test_ways_in.py`` tries each of their subjects on every way in."""
 
-_BY_SUBJECT = {check.subject: check for check in CHECKS}
+_BY_SUBJECT = {check.subject: [each for each in CHECKS if each.subject is check.subject] for check in CHECKS}
 
 
 class _Chain:
@@ -33,37 +35,40 @@ class _Chain:
         self._configuration = configuration
         self._skipped = skipped
         self._is_live = is_live
-        self._checks: dict[str, dict[type, Check[Any]]] = {}
+        self._checks: dict[str, dict[type, list[Check[Any]]]] = {}
         self._driven_until: dict[str, float] = {}
 
     def __iter__(self) -> Iterator[Check[Any]]:
-        return (check for _, own in sorted(self._checks.items()) for check in own.values())
+        return (check for _, own in sorted(self._checks.items()) for checks in own.values() for check in checks)
 
-    def observe(self, m: Measurement) -> Check[Any] | None:
-        """Show a measurement to the checks of its robot, and return the one that judges it, if any."""
+    def observe(self, m: Measurement) -> Sequence[Check[Any]]:
+        """Show a measurement to the checks of its robot, and return those that judge it."""
         if isinstance(m, (Odometry, Displacement)):
             if m.end > self._driven_until.get(m.robot, -inf):
                 self._driven_until[m.robot] = m.end
-                for each in self._checks.get(m.robot, {}).values():
+                for each in chain.from_iterable(self._checks.get(m.robot, {}).values()):
                     each.observe_odometry(m)
-            return None
-        if (kind := _BY_SUBJECT.get(base_class(type(m)))) is None:
-            return None
+            return ()
+        subject = base_class(type(m))
+        if subject not in _BY_SUBJECT:
+            return ()
         robot = robots_of(m)[0]
         own = self._checks.setdefault(robot, {})
-        if kind not in own:
-            own[kind] = kind(robot, self._configuration, is_live=self._is_live)
-        own[kind].observe(m)
-        return own[kind]
+        if subject not in own:
+            own[subject] = [kind(robot, self._configuration, is_live=self._is_live) for kind in _BY_SUBJECT[subject]]
+        for each in own[subject]:
+            each.observe(m)
+        return own[subject]
 
-    def correct(self, m: Measurement, check: Check[Any] | None) -> Measurement | None:
-        """Return a measurement as its check corrects it, and count it if it is withheld."""
-        if check is None or check.fault is None:
-            return m
-        corrected: Measurement | None = check.correct(m)
-        if corrected is None:
-            self._skipped[check.omission] += 1
-        return corrected
+    def correct(self, m: Measurement, checks: Sequence[Check[Any]]) -> Measurement | None:
+        """Return a measurement as its checks correct it, and count it if it is withheld."""
+        for check in checks:
+            if check.fault is not None:
+                if (corrected := check.correct(m)) is None:
+                    self._skipped[check.omission] += 1
+                    return None
+                m = corrected
+        return m
 
     def faults(self) -> list[SensorFault]:
         """Return the present faults, by robot."""
@@ -93,10 +98,10 @@ def check_recording(
     measurements: Sequence[Measurement], configuration: Configuration, skipped: Counter[str]
 ) -> tuple[Sequence[Measurement], list[SensorFault]]:
     """Return the corrected measurements of a screened recording in the order of time, and its faults."""
-    chain = _Chain(configuration, skipped, is_live=False)
-    judges = list(map(chain.observe, measurements))
-    for check in chain:
+    checks = _Chain(configuration, skipped, is_live=False)
+    judges = list(map(checks.observe, measurements))
+    for check in checks:
         check.conclude()
-    if faults := chain.faults():
-        return list(filter(None, map(chain.correct, measurements, judges, strict=True))), faults
+    if faults := checks.faults():
+        return list(filter(None, map(checks.correct, measurements, judges, strict=True))), faults
     return measurements, faults
