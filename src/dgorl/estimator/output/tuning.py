@@ -13,6 +13,9 @@ class OutputTuning:
     """No robot may drive with a less certain heading. This is twice the σ of a pose from RViz, which must suffice."""
     side_sigmas: float = 2.0
     """A located peer is at least this many σ away. Otherwise it may be on the other side of the robot."""
+    unexplained_excess_m: float = 1.0
+    clear_width_m: float = 0.3
+    """A robot was moved if none of its links fits, and one is that much too long but passes all walls by this."""
     blamed_sigma_ratio: float = 1.1
     """Late odometry is blamed for a status only if it has widened σ by this factor, and has not just tipped it over."""
     least_accuracy_share: float = 1 / 3

@@ -34,7 +34,6 @@ from dgorl.estimator.tracking.initiation.tuning import INITIATION
 from dgorl.estimator.tracking.tuning import TRACKING
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import changed, defer
-from dgorl.sensing.height_offsets import has_height_offsets
 
 Peers = Mapping[SegmentKey, Relative]
 """The pose of each other robot's trajectory segment relative to the observing robot, with its covariances."""
@@ -72,7 +71,7 @@ class RobotView:
         self._stalled = team.stalled
         self._unsupported = frozenset(select_unsupported(team.fix_tests))
         own = self._own.key if self._own is not None else None
-        self.testimony = hear_witnesses(team, robot, own, now)
+        self.testimony = hear_witnesses(view, team, robot, own, now)
         """What speaks for and against the ego's world pose."""
         self._twist, self._is_stalled = self._motion_of(self._own)
         self._state = state = next((each for each in team.merged if own in each.members), None)
@@ -107,7 +106,7 @@ class RobotView:
             peers |= self._tags(peers)
         if (world := self._world()) is not None:
             peers[WORLD] = world
-        if view.heights or has_height_offsets(view.given):
+        if view.has_heights:
             heights = Heights(view, (each.height_offsets for each in team.merged), self._robot, self._now)
             peers = {name: heights.add_to(name, peer) for name, peer in peers.items()}
         rows: RangeRows = {}

@@ -30,7 +30,9 @@ from dgorl.estimator.output.reasons import (
 )
 from dgorl.estimator.output.team_now import TeamNow
 from dgorl.estimator.output.tuning import OUTPUT
+from dgorl.estimator.output.unexplained_ranges import has_unexplained_ranges
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.view import MeasurementView
 from dgorl.measurements import WORLD
 from dgorl.runtime.deferred import defer
 from dgorl.se2 import Array
@@ -70,13 +72,15 @@ class Testimony(NamedTuple):
         return next(named, self.robot) if self.status is WorldStatus.FIX_DISPUTED else self.robot
 
 
-def hear_witnesses(team: TeamNow, robot: str, key: SegmentKey | None, now: float) -> Testimony:
+def hear_witnesses(view: MeasurementView, team: TeamNow, robot: str, key: SegmentKey | None, now: float) -> Testimony:
     """Return the testimony on the world pose of a robot's segment at ``now`` seconds."""
     if key is None:
         return Testimony(WorldStatus.NO_POSE, robot)
     unverified = {each for state in team.merged for each in state.unverified}
     tests = TrackerTests(now, team.fix_tests, team.suspects | team.excluded, unverified)
     record = hear_tracker(team.world.records, key, tests)
+    if view.given.site_map is not None and has_unexplained_ranges(view, team, key, record, now):
+        record = hear_tracker(team.world.records, key, tests._replace(inconsistent={key}))
     return Testimony(judge(record), robot, record)
 
 

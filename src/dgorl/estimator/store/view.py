@@ -22,7 +22,7 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.measurements import START_SIGMA, WORLD, Fix, RelativePose
 from dgorl.runtime.deferred import Deferring, changed
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import offset_sigma
+from dgorl.sensing.height_offsets import has_height_offsets, offset_sigma
 
 if TYPE_CHECKING:  # These modules are loaded only if there are heights or beacons.
     from dgorl.estimator.store.beacons import Beacons
@@ -64,13 +64,18 @@ class MeasurementView(Deferring):
         """Return a view of the same measurements under other sensor models."""
         return changed(self, sensors=sensors, configuration=sensors.applied_to(self.given))
 
+    @property
+    def has_heights(self) -> bool:
+        """Whether anything may be off the ground plane, by its reports, its settings or its ranges."""
+        return bool(self.heights or self.sensors.levels) or has_height_offsets(self.given)
+
     def with_heights(self, now: float) -> frozenset[str]:
-        """Return the robots and tags that have reported a height by ``now`` seconds."""
-        return frozenset(name for name, own in self.heights.items() if own.began <= now)
+        """Return the robots and tags that have reported a height by ``now`` seconds, or have proved to have one."""
+        return frozenset(name for name, own in self.heights.items() if own.began <= now).union(self.sensors.levels)
 
     def height_offset_sigma(self, name: str, now: float) -> float:
         """Return the prior σ in meters of a height offset at ``now`` seconds, or 0 if it is not estimated."""
-        has_heights = name in self.heights and self.heights[name].began <= now
+        has_heights = (name in self.heights and self.heights[name].began <= now) or name in self.sensors.levels
         return offset_sigma(self.given, name, has_heights=has_heights)
 
     def leaving_out(self, rows: LeftOut) -> MeasurementView:

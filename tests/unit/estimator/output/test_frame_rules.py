@@ -45,7 +45,7 @@ class Scene:
     def locate(self, ego="b", peers=None, **team):
         state = TeamNow((), (), **team)
         own = self.segment(ego)
-        testimony = hear_witnesses(state, ego, own and own.key, NOW)
+        testimony = hear_witnesses(self.store.view, state, ego, own and own.key, NOW)
         found = self.frame.locate(
             self.store.view, state, Estimate(ego, NOW, peers or {}, {}, SimpleNamespace), testimony
         )
