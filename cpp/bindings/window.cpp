@@ -79,7 +79,7 @@ void add_anchor(Builder& builder, nb::handle name, const Triple& place, const st
 
 void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std::string& factor, double unit,
                       int kernel, double width, double scale, nb::handle corrections, double correlated_share,
-                      double delay) {
+                      double delay, nb::handle link_offsets) {
   if (factor != "range" && factor != "rssi" && factor != "bearing")
     throw std::invalid_argument("factor: must be range, rssi or bearing");
   const FactorType type = factor == "range"  ? FactorType::kRange
@@ -96,6 +96,9 @@ void add_measurements(Builder& builder, std::shared_ptr<Table> table, const std:
                                     Square(both.data() + n * n, n, n),
                                     correlated_share,
                                     delay});
+  if (link_offsets.is_none()) return;
+  const Argument<double> of_links("link_offsets", link_offsets, {n, n});
+  builder.open().sources.back().link_offset = Square(of_links.data(), n, n);
 }
 
 void set_site(Builder& builder, const Site& site, double nlos_bias, double variance, bool is_located) {
@@ -231,7 +234,8 @@ void bind_window(nb::module_& m) {
            "calibration"_a.none(), "noise"_a, "antennas"_a, "heights"_a.none() = nb::none(),
            "odometry_faults"_a = nb::tuple(), "height_offset"_a = 0.0, "unknown_offset"_a = 0.0)
       .def("add_measurements", &add_measurements, "table"_a, "factor"_a, "unit"_a, "kernel"_a, "width"_a,
-           "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0)
+           "scale"_a, "corrections"_a, "correlated_share"_a = 0.0, "delay"_a = 0.0,
+           "link_offsets"_a.none() = nb::none())
       .def("add_radio", &add_radio, "name"_a, "member"_a, "top_speed"_a, "antennas"_a, "heights"_a.none(),
            "is_tag"_a, "boresight"_a, "starts_in_front"_a)
       .def("add_anchor", &add_anchor, "name"_a, "place"_a, "antennas"_a, "heights"_a.none())

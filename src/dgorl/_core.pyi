@@ -568,9 +568,11 @@ class Component:
         corrections: ArrayLike,
         correlated_share: float = 0.0,
         delay: float = 0.0,
+        link_offsets: ArrayLike | None = None,
     ) -> None:
         """Add a table of measurements, which become factors of the type ``factor``: range, rssi or bearing.
 
+        ``link_offsets`` (n + 1, n + 1) is the part of each bias that the tracker takes as known.
         ``corrections`` (2, n + 1, n + 1) holds a bias and a factor on the standard deviation for each pair of the n
         trajectory segments. A value is corrected to ``scale`` · (value − bias), and ``unit`` converts it to the unit of
         the factor. ``correlated_share`` is the fraction of the variance that is spatially correlated shadowing.

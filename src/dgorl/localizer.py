@@ -65,7 +65,6 @@ from dgorl.runtime.resources import FORMATION, OPTIMISATION, stage
 from dgorl.sensing.checks import LiveChecks
 from dgorl.sensing.corrections import Corrector, warn_of_unknown_names
 from dgorl.sensing.faults import SensorFault
-from dgorl.sensing.height_offsets import has_height_offsets
 
 _POSES = (RelativePose, Fix)
 _MEASUREMENTS = get_args(Measurement)
@@ -345,7 +344,7 @@ class Team:
         if isinstance(found, TeamFrameStatus):
             return changed(estimate, _frame_loss=found)
         view = self.history.view
-        if view.heights or has_height_offsets(view.given):
+        if view.has_heights:
             reference = None if self.frame.is_world(view, now) else self.frame.reference(view)
             heights = Heights(view, (each.height_offsets for each in state.merged), robot, now)
             found = partial(with_own_height, found, heights.find_own(reference))

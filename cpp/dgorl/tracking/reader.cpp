@@ -267,6 +267,8 @@ std::vector<Observation> Reader::take_reached(const Mixture& mixture, std::vecto
     }
     const int source = static_cast<int>(link[0]);
     Observation z = observe(source, row, component_.members[a], component_.members[b], to);
+    if (const Source& of = component_.sources[source]; of.link_offset.size() > 0)
+      z.value -= of.unit * of.link_offset(a, b);
     if (z.has_heights && !mixture.height_states.empty()) consider_offsets(mixture, row, a, b, to, z);
     move_to(z.a, cached(a, row.stamp, source));
     move_to(z.b, cached(b, row.stamp, source));

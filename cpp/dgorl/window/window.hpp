@@ -63,6 +63,8 @@ struct Source {
   Matrix offset, noise;
   double correlated_share = 0.0;  // share of the variance that is spatially correlated shadowing
   double delay = 0.0;             // by how much a measurement is older than its timestamp [s]
+  // The part of `offset` that no radio explains, or nothing. The tracker estimates only the other part.
+  Matrix link_offset = {};
 };
 
 // A known or measured pose of member b relative to member a, which is -1 for the world.

@@ -19,6 +19,7 @@ class Outcome(NamedTuple):
     located: float
     error: float
     offsets: dict[str, float]
+    checkpoint: object
 
 
 def team(robots, seed):
@@ -51,7 +52,8 @@ def replay(log, starts=()):
                 errors.append(np.linalg.norm(error))
                 wrong += errors[-1] > 2 and error @ np.linalg.solve(peer.covariance[:2, :2], error) > 25
     located = len(errors) / (2 * SECONDS * len(peers))
-    return Outcome(wrong, located, np.median(errors), dict(localizer.team.checkpoint.wide_offsets.radios))
+    checkpoint = localizer.team.checkpoint
+    return Outcome(wrong, located, np.median(errors), dict(checkpoint.wide_offsets.radios), checkpoint)
 
 
 @pytest.mark.parametrize(
@@ -102,4 +104,37 @@ def test_absurd_ranges_do_not_keep_a_team_from_being_located():
     found = replay(with_ranges(team(5, 4), lambda m: random.uniform(0, 300) if random.random() < 0.3 else m.range))
     assert (found.wrong, found.offsets) == (0, {})
     assert found.located > 0.4
+    assert found.error < 0.5
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_each_link_of_single_sided_ranging_gets_its_offset(seed):
+    ppm = {"r1": 0.0, "r2": 9.0, "r3": -8.0, "r4": 4.0}
+
+    def with_crystals(m):
+        asking, answering = sorted((m.robot, m.peer))
+        return max(m.range + 0.15 * (ppm[asking] - ppm[answering]), 0.0)
+
+    found = replay(with_ranges(team(4, seed), with_crystals))
+    assert found.wrong == 0
+    assert found.located > 0.4
+    assert found.error < 0.6
+    # The offsets of the radios cancel in this sum, so only the links give it. Each is kept as it was found.
+    first, second, third, fourth = found.checkpoint.wide_offsets.in_all(
+        [("r1", "r2"), ("r3", "r4"), ("r1", "r3"), ("r2", "r4")]
+    )
+    assert first + second - third - fourth == pytest.approx(-5.1, abs=4 * 0.4)
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_the_covariance_of_a_pair_covers_an_offset_that_is_still_open(seed):
+    wrong_s = replay(with_offsets(team(2, seed), {"r1": 1.2, "r2": 1.3})).wrong / 2
+    assert wrong_s < 2.0
+
+
+@pytest.mark.parametrize(("robots", "seed"), [(3, 1), (4, 2)])
+def test_a_ground_robot_on_a_mezzanine_gets_its_level(robots, seed):
+    found = replay(with_ranges(team(robots, seed), lambda m: np.hypot(m.range, 3.5 * ("r2" in (m.robot, m.peer)))))
+    assert (found.wrong, found.offsets) == (0, {})
+    assert {name: abs(level) for name, level in found.checkpoint.levels.items()} == pytest.approx({"r2": 3.5}, abs=0.7)
     assert found.error < 0.5

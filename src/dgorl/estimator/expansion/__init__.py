@@ -11,6 +11,6 @@ several components. The search moves each component rigidly, and calls it a *bod
 - ``propagation`` propagates hypotheses to the next checkpoint and to the current time.
 - ``flips`` tests merged components for flip ambiguities.
 - ``straight`` detects motion that leaves the poses ambiguous, and ``idle`` skips the search while no robot moves.
-- ``offsets`` lets a wide prior of the range offsets compete with the narrow one.
+- ``rivals`` lets rare explanations, such as wide range offsets, compete with the usual one.
 - ``parts`` splits large teams into parts.
 """

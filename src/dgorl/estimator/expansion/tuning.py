@@ -92,9 +92,6 @@ class SearchTuning:
     offset_checkpoints: int = 3
     offset_window_s: float = 90.0
     """While wide offsets may fit, they are weighed once in this many checkpoints, by the data of this many seconds."""
-    explained_share: float = 1 / 3
-    offset_confirmation_s: tuple[float, float] = (10.0, 45.0)
-    """Wide offsets must stay the same for the first time if they remove that share of the cost, or else the second."""
     usual_shortest_distance_m: float = 3.0
     """The first guess of a wide offset is that the shortest ranges have this true length."""
     guessed_levels: int = 3

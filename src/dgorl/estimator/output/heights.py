@@ -61,7 +61,8 @@ class Heights:
 
     def _has_height(self, name: str) -> bool:
         given = self._view.given
-        return name in self._view.heights or bool(configured_offset(given, name) or stated_sigma(given, name))
+        has_own = name in self._view.heights or name in self._view.sensors.levels
+        return has_own or bool(configured_offset(given, name) or stated_sigma(given, name))
 
     def _report_of(self, name: str) -> tuple[float, float]:
         """Return the height that a robot reports, with its configured offset, and its variance."""

@@ -9,7 +9,7 @@ import numpy as np
 from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimate import PeerHypothesis
-from dgorl.estimator.expansion.offsets import may_be_wide
+from dgorl.estimator.expansion.rivals.offsets import may_be_wide
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.graph.propagation import Relative, first_order, with_second_order
 from dgorl.estimator.output.tuning import OUTPUT

@@ -64,7 +64,12 @@ class RecentRanges:
 
 
 def link_offset(calibration: Calibration, sensors: Sensors, ego: str, peer: str) -> float:
-    """Return the offset of a link in meters. Outside a track, it is what its radios had in their last one."""
+    """Return the offset of a link in meters."""
+    return _find_radios_offset(calibration, sensors, ego, peer) + sensors.wide_offsets.of_link(ego, peer)
+
+
+def _find_radios_offset(calibration: Calibration, sensors: Sensors, ego: str, peer: str) -> float:
+    """Return the offset of two radios in meters. Outside a track, it is what they had in their last one."""
     pair = Parameter(OFFSET.name, tuple(sorted((ego, peer))))
     if pair in calibration:
         return calibration.value(pair.name, *pair.robots)

@@ -30,7 +30,7 @@ from dgorl.estimator.pipeline.steps.restrict import restrict_to_neighborhood
 from dgorl.estimator.pipeline.steps.split import continue_coasting, split_components
 from dgorl.estimator.pipeline.steps.track import conclude_tracking, continue_tags, follow_tracks
 from dgorl.estimator.pipeline.steps.verify import run_verifications
-from dgorl.estimator.pipeline.steps.weigh_offsets import weigh_tracked_offsets
+from dgorl.estimator.pipeline.steps.weigh_rivals import weigh_tracked_rivals
 from dgorl.estimator.pipeline.trace import extend_trace
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.view import MeasurementView
@@ -80,7 +80,7 @@ def _run_stages(previous: Checkpoint, view: MeasurementView, now: float, failure
     step = Step.at(calibrated.applied_to(view), now)
 
     with stage(EXPANSION):  # Stages 2 and 3 locate the robots that are not merged yet, or not rightly.
-        questioned = weigh_tracked_offsets(report_doubts(calibrated, given, step), step)
+        questioned = weigh_tracked_rivals(report_doubts(calibrated, given, step), step)
         step = Step.at(questioned.applied_to(view), now)
         verified = run_verifications(questioned, given, step, failures)
         settled = check_fixes(verified, find_fix_tests(followed.runs), step)

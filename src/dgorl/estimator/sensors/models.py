@@ -357,6 +357,12 @@ class Sensors:
             self._tables[kind, robots] = self._corrections(kind, robots)
         return self._tables[kind, robots]
 
+    def link_offsets(self, kind: str, robots: tuple[str, ...]) -> Array | None:
+        """Return the part (n + 1, n + 1) of those offsets that no radio explains, or None if there is none."""
+        if kind != "range" or not self.wide_offsets.links:
+            return None
+        return np.pad([[self.wide_offsets.of_link(a, b) for b in robots] for a in robots], (0, 1))
+
     def _corrections(self, kind: str, robots: tuple[str, ...]) -> Array:
         rows: dict[str, list[int]] = {}  # a robot appears once for each of its trajectory segments
         for k, robot in enumerate(robots):
@@ -373,6 +379,8 @@ class Sensors:
                     table[0, a, b] = value
                     if of_pair:
                         table[0, b, a] = value
+        if (of_links := self.link_offsets(kind, robots)) is not None:
+            table[0] += of_links
         for source, variance in self.noise.items():
             if source[0] == kind and source[1:] and rows.keys() >= set(source[1:]):
                 for a, b in product(rows[source[1]], rows[source[2]]):

@@ -167,12 +167,6 @@ class SensorPriors:
     shared_range_offset_m: float = 0.126  # fitted
     own_range_offset_m: float = 0.067  # fitted
     """The offset of a pair is the sum of those of its two radios, each of which includes the shared one."""
-    wide_range_offset_m: float = 1.5  # chosen
-    wide_offset_cost: float = 5.0  # chosen
-    """The offset of a radio that nobody has calibrated, and the evidence that such radios need."""
-    wide_level_m: float = 6.0  # chosen
-    wide_level_cost: float = 3.5  # chosen
-    """The height offset of a drone that starts from a roof, and the evidence that such an offset needs."""
     least_wide_offset_m: float = 1.0  # chosen
     """A smaller offset of a link lies within 4 σ of the narrow prior, whose heavy tail then suffices."""
     wide_offset_share: float = 0.15  # chosen

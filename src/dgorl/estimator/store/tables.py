@@ -51,7 +51,7 @@ class Rows(NamedTuple):
 
     def corrected(self, kind: str, sensors: Sensors, robots: tuple[str, ...]) -> Rows:
         """Return the rows with calibrated values and noise. ``robots`` names the robot of each segment number."""
-        if not len(self.stamp) or not (sensors.noise or sensors.calibration.parameters):
+        if not len(self.stamp) or not (sensors.noise or sensors.calibration.parameters or sensors.wide_offsets.links):
             return self
         offset, factor = sensors.corrections(kind, robots)[:, self.segment_a, self.segment_b]
         scale = exp(sensors.calibration.value(f"{kind}_scale"))

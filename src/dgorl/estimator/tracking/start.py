@@ -53,7 +53,7 @@ def start_track(
 
 def with_new_heights(view: MeasurementView, track: Track) -> Track:
     """Return the track with a height offset for each robot that has reported its first height since it began."""
-    names = (key.robot for key in track.component.segments) if view.heights else ()
+    names = (key.robot for key in track.component.segments) if view.heights or view.sensors.levels else ()
     without = (name for name in names if Parameter(HEIGHT_OFFSET, (name,)) not in track.model.priors)
     if not any(view.height_offset_sigma(name, track.stamp) for name in without):
         return track

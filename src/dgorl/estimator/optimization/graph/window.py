@@ -30,7 +30,6 @@ from dgorl.estimator.store.standstill import MOTION, count_stationary_steps
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import has_height_offsets
 from dgorl.sensing.kinds import KINDS
 
 ANTENNAS = 256
@@ -144,7 +143,7 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
     configuration, sensors, keys = view.configuration, view.sensors, component.segments
     core, start = _core.Component(component.has_world, view.motion, _path_loss(view)), component.start
     has_antennas = configuration.antennas or configuration.devices  # A configured height offset raises the antenna.
-    has_offsets = view.heights or has_height_offsets(configuration)
+    has_offsets = view.has_heights
     for key in keys:
         robot = key.robot
         antennas = list(view.mounted(robot).values()) if has_antennas else []
@@ -161,9 +160,9 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
         factor, unit = ("bearing", 1.0) if model is None else (model.factor, model.unit)
         scale, delay = (sensors.calibration.value(f"{name}_{each}") for each in ("scale", "delay"))
         corrections = sensors.corrections(name, robots), sensors.correlated_share, delay
-        core.add_measurements(
-            view.tables[name].core, factor, unit, KERNELS[sensor.kernel], sensor.width, exp(scale), *corrections
-        )
+        kernel = KERNELS[sensor.kernel], sensor.width
+        of_links = sensors.link_offsets(name, robots)
+        core.add_measurements(view.tables[name].core, factor, unit, *kernel, exp(scale), *corrections, of_links)
     if (site := build_site(configuration, STATISTICS.obstacles)) is not None:
         core.set_site(site, *sensors.calibration.obstacle_bias(), is_located)
     core.leave_out(sensors.left_out.since(start).rows)
@@ -213,7 +212,7 @@ def window_of(view: MeasurementView, component: Component, core: _core.Window, p
     )
     surveyed = sum(configuration.beacons.get(name) is not None for name in beacons)
     pivots = _find_pivots(view, layout) if configuration.antennas else {}
-    keys = layout if view.heights or has_height_offsets(configuration) else ()
+    keys = layout if view.has_heights else ()
     ends = ((key.robot, component.sequences[key].last / KEYFRAMES_PER_SECOND) for key in keys)
     with_offsets = frozenset(name for name, end in ends if view.height_offset_sigma(name, end))
     window = Window(problem, layout, world, core.base, tuple(stamps), core, surveyed, pivots, with_offsets)

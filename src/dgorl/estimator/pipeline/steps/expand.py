@@ -6,8 +6,7 @@ from math import inf
 
 from dgorl.estimator.expansion.expansion import Expanded, expand_linked
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.expansion.levels import FoundLevels
-from dgorl.estimator.expansion.offsets import Weighing
+from dgorl.estimator.expansion.rivals.table import Fit
 from dgorl.estimator.formation.tuning import OBSERVABILITY
 from dgorl.estimator.optimization.graph.component import Component, DeadReckonedPose, Step, single_component
 from dgorl.estimator.pipeline.checkpoint import Checkpoint
@@ -15,8 +14,7 @@ from dgorl.estimator.pipeline.steps.calibrate import calibrate
 from dgorl.estimator.pipeline.steps.judge_searched import report_fit
 from dgorl.estimator.pipeline.steps.judge_tracked import report_members
 from dgorl.estimator.pipeline.steps.split import find_dead_reckoned_poses
-from dgorl.estimator.pipeline.steps.weigh_levels import adopt_levels, weigh_levels
-from dgorl.estimator.pipeline.steps.weigh_offsets import adopt_offsets, weigh_searched_offsets
+from dgorl.estimator.pipeline.steps.weigh_rivals import adopt_rival, weigh_searched_rivals
 from dgorl.estimator.pipeline.track_runner import left_out_of, merge_linked
 from dgorl.estimator.recovery import Failures
 from dgorl.estimator.store.segments import SegmentKey
@@ -38,16 +36,12 @@ def search_and_merge(
     """
     searched, other = _search_once(checkpoint, view, failures)
     if other is not None:
-        adopted = (
-            adopt_levels(checkpoint, other) if isinstance(other, FoundLevels) else adopt_offsets(checkpoint, other)
-        )
+        adopted = adopt_rival(checkpoint, other)
         searched, _ = _search_once(adopted, adopted.applied_to(view), failures)
     return report_members(searched, given)
 
 
-def _search_once(
-    checkpoint: Checkpoint, view: MeasurementView, failures: Failures
-) -> tuple[Checkpoint, FoundLevels | Weighing | None]:
+def _search_once(checkpoint: Checkpoint, view: MeasurementView, failures: Failures) -> tuple[Checkpoint, Fit | None]:
     step = Step(view, {}, checkpoint.stamp)
     tracks, singles = merge_linked(view, checkpoint.tracks, step.low, step.now, checkpoint.robots.valid_from)
     hubs = _find_hubs(Step.at(view, step.now), tracks)
@@ -58,15 +52,13 @@ def _search_once(
     held = checkpoint.robots.excluded.union(hubs)
     unblocked = view.leaving_out(left_out_of(tracks))
     sets = []
-    other: FoundLevels | Weighing | None = None
+    other: Fit | None = None
     with failures.guard(key for each in singles for key in each.segments):
         dead_reckoned = find_dead_reckoned_poses(checkpoint, view)
         found = _expand_trusted_first(checkpoint, unblocked, components, dead_reckoned, held)
         weighed = Step.at(unblocked, step.now)
-        may_merge = False
-        if (other := weigh_levels(found.hypothesis_sets, weighed)) is None:
-            doubts, may_merge, other = weigh_searched_offsets(checkpoint, found.hypothesis_sets, weighed)
-            checkpoint = replace(checkpoint, offset_doubts=doubts)
+        doubts, may_merge, other = weigh_searched_rivals(checkpoint, found.hypothesis_sets, weighed)
+        checkpoint = replace(checkpoint, offset_doubts=doubts)
         if not may_merge:
             found = found._replace(components=components)
         for component in _select_merged(found, components):

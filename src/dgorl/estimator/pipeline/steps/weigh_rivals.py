@@ -1,10 +1,9 @@
-"""Weighs the radios' range offsets during a search and after a merge, and adopts wide ones that win.
+"""Weighs the rivals during a search and after a merge, and adopts one that has won for long enough.
 
-While both priors fit, the radios are in doubt, and the published covariance covers both.
+While wide offsets fit as well as narrow ones, the radios are in doubt, and the published covariance covers both.
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 from math import floor, inf
 from random import Random
@@ -12,13 +11,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.hypotheses import HypothesisSet
-from dgorl.estimator.expansion.offsets import Weighing, may_be_wide, weigh_offsets
 from dgorl.estimator.expansion.own_calibration import without_offsets
+from dgorl.estimator.expansion.rivals.competition import Weighing, has_rivals, weigh_rivals
+from dgorl.estimator.expansion.rivals.table import Fit
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.expansion.verification import extend_back
-from dgorl.estimator.expansion.vetoes import Veto, report_veto
+from dgorl.estimator.expansion.vetoes import report_veto
 from dgorl.estimator.integrity.life_cycle.robots import Evidence, State
 from dgorl.estimator.integrity.offset_doubts import OffsetDoubts
 from dgorl.estimator.optimization.graph.component import Component, Group, PoseSequence, Step, nearest_segments
@@ -34,9 +33,9 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.tracking.track import Track
 
 
-def weigh_tracked_offsets(checkpoint: Checkpoint, step: Step) -> Checkpoint:
-    """Weigh the offsets of each track that is due for a verification, and further on while they are in doubt."""
-    for track in checkpoint.tracks if may_be_wide(step.view) else ():
+def weigh_tracked_rivals(checkpoint: Checkpoint, step: Step) -> Checkpoint:
+    """Weigh the rivals of each track that is due for a verification, and further on while its offsets are in doubt."""
+    for track in checkpoint.tracks if has_rivals(step.view) else ():
         doubts = checkpoint.offset_doubts.trusting(_select_confirmed(checkpoint, track))
         checkpoint = replace(checkpoint, offset_doubts=doubts)
         due = [key for key in track.component.segments if not key.beacon and _is_due(checkpoint, key, step)]
@@ -45,30 +44,30 @@ def weigh_tracked_offsets(checkpoint: Checkpoint, step: Step) -> Checkpoint:
         solution = _without_old_conclusions(step, track, doubts)
         if (found := _weigh_near(step, solution, [solution.members], due)) is None:
             continue
-        doubts = _note(doubts, found, step.now).revised(found.variances)
+        doubts = _note(doubts, found, step.now).revised(found.fit.variances)
         checkpoint = replace(checkpoint, offset_doubts=doubts)
         if _is_confirmed(doubts, found, step.now):
-            return adopt_offsets(checkpoint, found)
+            return adopt_rival(checkpoint, found.fit)
     return checkpoint
 
 
 class Searched(NamedTuple):
-    """The ``doubts`` after a search, and the offsets that it has ``confirmed``, if any."""
+    """The ``doubts`` after a search, and the rival that it has ``confirmed``, if any."""
 
     doubts: OffsetDoubts
     may_merge: bool = True
-    confirmed: Weighing | None = None
+    confirmed: Fit | None = None
 
 
-def weigh_searched_offsets(checkpoint: Checkpoint, sets: Sequence[HypothesisSet], step: Step) -> Searched:
-    """Weigh the offsets of each set before it merges, and now and then while it does not.
+def weigh_searched_rivals(checkpoint: Checkpoint, sets: Sequence[HypothesisSet], step: Step) -> Searched:
+    """Weigh the rivals of each set before it merges, and now and then while it does not.
 
     While no track can be lost, a clear offset that all radios share is adopted at once, because one faulty sensor
     cannot mimic it. It is weighed again before the merge.
     """
     doubts = checkpoint.offset_doubts
     is_turn = step.index % SEARCH.offset_checkpoints == 0
-    for each in sets if may_be_wide(step.view) else ():
+    for each in sets if has_rivals(step.view) else ():
         has_candidate = any(key.robot in doubts.candidates for key in each.segments)
         if not each.accepted_pairs and (each.is_idle or not (is_turn or has_candidate)):
             continue
@@ -78,20 +77,29 @@ def weigh_searched_offsets(checkpoint: Checkpoint, sets: Sequence[HypothesisSet]
         if (found := _weigh_near(step, best, each.groups, merging or best.segments)) is None:
             continue
         doubts = _note(doubts, found, step.now)
-        is_safe = found.is_clear and found.offsets.is_shared and not checkpoint.tracks
+        is_safe = found.is_clear and found.fit.offsets.is_shared and not checkpoint.tracks
         is_confirmed = is_safe or _is_confirmed(doubts, found, step.now)
         if found.is_clear or is_confirmed:
-            report_veto(Veto.OTHER_OFFSETS, each.segments, gain_nats=found.gain_nats)
-            return Searched(doubts, False, found if is_confirmed else None)
+            report_veto(found.fit.rival.veto, each.segments, gain_nats=found.fit.gain_nats)
+            return Searched(doubts, False, found.fit if is_confirmed else None)
         if OFFSET.name not in supplied_groups(step.view.given):
-            names = {key.robot for key in merging} & found.variances.keys()
-            doubts = doubts.adding({name: found.variances[name] for name in names}, each.base / KEYFRAMES_PER_SECOND)
+            names = {key.robot for key in merging} & found.fit.variances.keys()
+            doubts = doubts.adding(
+                {name: found.fit.variances[name] for name in names}, each.base / KEYFRAMES_PER_SECOND
+            )
     return Searched(doubts)
 
 
-def adopt_offsets(checkpoint: Checkpoint, found: Weighing) -> Checkpoint:
-    """Return the checkpoint with other offsets, and without the tracks and the verdicts that rest on the old ones."""
-    misled = {key for track in checkpoint.tracks if _differs(track, found.offsets) for key in track.component.segments}
+def adopt_rival(checkpoint: Checkpoint, found: Fit) -> Checkpoint:
+    """Return the checkpoint with a rival's values, and without the tracks and verdicts that rest on the old ones."""
+    raised = {name for name, level in found.levels.items() if level != checkpoint.levels.get(name)}
+    if found.offsets == checkpoint.wide_offsets:
+        misled = {key for track in checkpoint.tracks for key in track.component.segments if key.robot in raised}
+        rest = remove_robots(checkpoint, misled, Evidence.UNSUPPORTED, gain_nats=found.gain_nats)
+        return replace(rest, levels=found.levels, hypothesis_sets=_without_agreements(rest))
+    has_other_links = found.offsets.links != checkpoint.wide_offsets.links
+    differing = (track for track in checkpoint.tracks if has_other_links or _differs(track, found.offsets))
+    misled = {key for track in differing for key in track.component.segments}
     rest = remove_robots(checkpoint, misled, Evidence.UNSUPPORTED, gain_nats=found.gain_nats)
     kept = {key.robot for key in rest.tracked}
     return replace(
@@ -99,11 +107,15 @@ def adopt_offsets(checkpoint: Checkpoint, found: Weighing) -> Checkpoint:
         wide_offsets=found.offsets,
         offset_doubts=rest.offset_doubts.among(kept),
         robots=rest.robots.after(Evidence.UNSUPPORTED, rest.robots.valid_from),
-        hypothesis_sets=tuple(replace(each, agreed={}) for each in rest.hypothesis_sets),
+        hypothesis_sets=_without_agreements(rest),
         calibration=without_offsets(rest.calibration),
         noise={kind: each for kind, each in rest.noise.items() if kind != "range" or kept},
         learned={robot: each for robot, each in rest.learned.items() if robot in kept},
     )
+
+
+def _without_agreements(checkpoint: Checkpoint) -> tuple[HypothesisSet, ...]:
+    return tuple(replace(each, agreed={}) for each in checkpoint.hypothesis_sets)
 
 
 def _select_confirmed(checkpoint: Checkpoint, track: Track) -> list[str]:
@@ -123,21 +135,21 @@ def _is_due(checkpoint: Checkpoint, key: SegmentKey, step: Step) -> bool:
 
 
 def _note(doubts: OffsetDoubts, found: Weighing, now: float) -> OffsetDoubts:
-    return doubts.with_winner(found.variances.keys(), found.offsets if found.wins else None, now)
+    return doubts.with_winner(found.fit.variances.keys(), found.fit.offsets if found.wins else None, now)
 
 
 def _is_confirmed(doubts: OffsetDoubts, found: Weighing, now: float) -> bool:
-    """Return whether offsets have won for long enough. An antenna delay stays, and what only mimics one changes.
+    """Return whether a rival has won for long enough. An antenna delay stays, and what only mimics one changes.
 
     No faulty sensor mimics a huge offset of all radios.
     """
-    if not found.wins:
-        return False
-    if found.is_clear and found.offsets.is_shared and 2 * found.offsets.typical > STATISTICS.sensors.unusual_range_m:
-        return True
-    since = doubts.candidates[next(iter(found.variances))].since
-    if_clear, otherwise = SEARCH.offset_confirmation_s
-    return now - since >= (if_clear if found.is_clear else otherwise)
+    offsets = found.fit.offsets
+    if_clear, otherwise = found.fit.rival.confirmation_s
+    needed_s = if_clear if found.is_clear else otherwise
+    is_huge = offsets.is_shared and 2 * offsets.typical > STATISTICS.sensors.unusual_range_m
+    if not found.wins or not needed_s or (found.is_clear and is_huge):
+        return found.wins
+    return now - doubts.candidates[next(iter(found.fit.variances))].since >= needed_s
 
 
 def _without_old_conclusions(step: Step, track: Track, doubts: OffsetDoubts) -> Component:
@@ -172,14 +184,12 @@ def _without_robots_priors(solution: Component) -> Component:
 
 
 def _weigh_near(step: Step, solution: Component, bodies: Sequence[Group], due: Sequence[SegmentKey]) -> Weighing | None:
-    """Weigh the offsets of a solution's radios. Of a large team, these are the ones around one that is ``due``."""
+    """Weigh the rivals of a solution's robots. Of a large team, these are the ones around one that is ``due``."""
     if len(solution.segments) > SEARCH.max_calibrated_segments:
         center = Random(step.index).choice(due)
         solution = excerpt(solution, nearest_segments(solution, [center])[: SEARCH.max_verified_segments])
     kept = (tuple(key for key in body if key in solution.sequences) for body in bodies)
-    with suppress(Undetermined, ValueError):  # The data show no offset, or absurd values leave no valid graph.
-        return weigh_offsets(step, solution, list(filter(None, kept)))
-    return None
+    return weigh_rivals(step, solution, list(filter(None, kept)))
 
 
 def _differs(track: Track, offsets: WideOffsets) -> bool:

@@ -1,8 +1,7 @@
-"""Lets a wide prior of the range offsets compete with the narrow one.
+"""Fits wide offsets of the radios, and of their links.
 
-A radio's offset is nearly always small, and sometimes many meters. A wide prior alone would let a wrong arrangement fit
-wherever the geometry hides the offset, as in a column. It therefore wins only by explaining ranges that the narrow one
-cannot.
+A wide prior alone would let a wrong arrangement fit wherever the geometry hides the offset, as in a column. So it gains
+only what it explains of the ranges that the narrow one cannot.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,8 +19,8 @@ from dgorl.estimator.expansion.guesses.shapes import shapes_of
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, find_own_calibration, without_offsets
+from dgorl.estimator.expansion.rivals.table import CLEAR_SHARE, LINK_OFFSETS, RADIO_OFFSETS, Fit, Rival
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.optimization.calibration.priors import find_coarseness
 from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
 from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.sensors.left_out import LeftOut
@@ -33,19 +32,6 @@ from dgorl.estimator.sensors.wide_offsets import Pair, WideOffsets, count_shared
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.radio import MINIMUM_DISTANCE
-
-
-class Weighing(NamedTuple):
-    """The ``offsets`` that the wide prior finds, and their gain in evidence over the present ones."""
-
-    offsets: WideOffsets
-    gain_nats: float
-    wins: bool
-    """Whether they differ from these by more than the narrow prior allows, and gain enough."""
-    is_clear: bool
-    """Whether they also remove much of the misfit, which they do not if another sensor is at fault."""
-    variances: Mapping[str, float | None]
-    """What each radio's distances need in m² to cover both priors, or None if these give the same distances."""
 
 
 class ShortestRanges(NamedTuple):
@@ -71,11 +57,8 @@ def may_be_wide(view: MeasurementView) -> bool:
     return view.given.calibration is True and not is_stated and len(view.tables["range"]) > 0
 
 
-def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> Weighing | None:
-    """Weigh both priors by the data of a solution, whose ``bodies`` may be placed otherwise.
-
-    Returns None if it has no ranges. Raises Undetermined if a pose is undetermined.
-    """
+def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> list[Fit]:
+    """Return the fits to the ranges of a solution, if it has any. Raises Undetermined if a pose is undetermined."""
     sensors = step.view.sensors
     unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
     step = replace(step, view=step.view.with_sensors(unjudged))
@@ -83,7 +66,7 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     # A wrong height lengthens ranges too, and must not pass for an offset of the radios.
     own = find_own_calibration(step.view, graph.window, step.now, further=[HEIGHT_OFFSET])
     if own is None or not own.is_offset.any():
-        return None
+        return []
     graph = replace(graph, calibration=own)
     start = graph.start(solution)
     coarse = coarsen(graph, start)
@@ -91,7 +74,7 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     shortest = _find_shortest_ranges(coarse)
     prior = _widen(own, shortest)
     pairs = [each.robots for each in own.parameters if each.name == OFFSET.name]
-    widened = replace(coarse, graph=coarse.graph.with_prior(prior), convex=coarse.convex.with_prior(prior))
+    widened = _with_prior(coarse, prior)
     wide = widened.improve(narrow)
     if len(bodies) > 1:
         guesses = [narrow.values[0].copy()]
@@ -104,31 +87,56 @@ def weigh_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> W
     again = coarse.improve(replace(wide, values=np.where(own.is_offset, 0.0, wide.values)))
     if again.cost[0] < wide.cost[0]:
         wide = concatenate_optima(wide, widened.improve(again))
+    starts = concatenate_optima(narrow, wide)
     narrow = _refine(graph, coarse, concatenate_optima(narrow, again))
     wide = _refine(graph.with_prior(prior), coarse, wide)
-    gain = float(narrow.cost[0] - wide.cost[0])
-    present = sensors.wide_offsets.of_pairs(pairs)
-    found = sensors.wide_offsets.fitted_to(dict(zip(pairs, present + wide.values[0, own.is_offset], strict=True)))
-    change = float(np.abs(found.of_pairs(pairs) - present).max())
-    errors = _compare_distances([key.robot for key in graph.keys], pairs, narrow.at_pivots(), wide.at_pivots())
-    priors = STATISTICS.sensors
-    is_large = change >= priors.least_wide_offset_m
-    is_multipath = find_coarseness(step.view, step.now) >= priors.coarseness_of_multipath
-    wins = is_large and gain >= priors.wide_offset_cost and not is_multipath
-    variances = {name: _cover(error, gain, shortest.is_unusual(name)) for name, error in errors.items()}
-    is_clear = wins and gain >= SEARCH.explained_share * narrow.cost[0]
-    return Weighing(found.unless_narrow(), gain, wins, bool(is_clear), variances)
+    present = sensors.wide_offsets
+
+    def describe(rival: Rival, optimum: Optima, found: WideOffsets) -> Fit:
+        gain = float(narrow.cost[0] - optimum.cost[0])
+        change = float(np.abs(found.in_all(pairs) - present.in_all(pairs)).max())
+        errors = _compare_distances([key.robot for key in graph.keys], pairs, narrow.at_pivots(), optimum.at_pivots())
+        is_pair = len(pairs) == 1
+        variances = {name: _cover(each, gain, shortest.is_unusual(name), is_pair) for name, each in errors.items()}
+        return Fit(rival, found.unless_narrow(), sensors.levels, change, gain, float(narrow.cost[0]), variances)
+
+    radios = present.of_pairs(pairs) + wide.values[0, own.is_offset]
+    fit = describe(RADIO_OFFSETS, wide, present.fitted_to(dict(zip(pairs, radios, strict=True))))
+    # Offsets of the radios explain any offsets of their links, unless there are more links than radios.
+    if len(pairs) <= len(fit.variances) or (fit.log_odds < 0.0 and not present):
+        return [fit]
+    linked = _fit_links(graph, coarse, prior, starts)
+    links = present.in_all(pairs) + linked.values[0, own.is_offset]
+    # Multipath and obstacles give single links an offset too. But they leave much misfit, and shorten no link by much.
+    if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or links.min() > -LINK_OFFSETS.least_change_m:
+        return [fit]
+    return [fit, describe(LINK_OFFSETS, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
 
 
-def _cover(error: float, gain: float, is_unusual: bool) -> float | None:
-    """Return the variance in m² that covers a mean square error under the wide prior, which has this gain in nats."""
+def _fit_links(graph: HypothesisGraph, coarse: CoarseGraph, wide: Calibration, starts: Optima) -> Optima:
+    """Return the optimum if each link has an offset of its own, beyond those of its radios."""
+    assert graph.calibration is not None
+    added = LINK_OFFSETS.sigma_m**2 * np.diag(graph.calibration.is_offset)
+    prior = replace(wide, covariance=wide.covariance + added)
+    return _refine(graph.with_prior(prior), coarse, _with_prior(coarse, prior).improve(starts))
+
+
+def _with_prior(coarse: CoarseGraph, prior: Calibration) -> CoarseGraph:
+    return replace(coarse, graph=coarse.graph.with_prior(prior), convex=coarse.convex.with_prior(prior))
+
+
+def _cover(error: float, gain: float, is_unusual: bool, is_pair: bool) -> float | None:
+    """Return the variance in m² that covers a mean square error under the wide prior, which has this gain in nats.
+
+    A pair may hide its offset for minutes, whereas a third radio soon shows it. So a pair is covered without any gain.
+    """
     priors = STATISTICS.sensors
-    cost = 0.0 if is_unusual else priors.wide_offset_cost
+    cost = 0.0 if is_unusual else RADIO_OFFSETS.cost_nats
     probability = (1.0 + tanh((gain - cost) / 2)) / 2
     least, largest = priors.offset_doubts_m
     if error < largest**2:
         return None
-    if gain < priors.least_offset_gain and not is_unusual:
+    if gain < priors.least_offset_gain and not (is_unusual or is_pair):
         return 0.0
     return max(min(priors.wide_offset_share * error, largest**2), least**2, probability * error)
 
@@ -154,7 +162,7 @@ def _lowest_decile(values: Array) -> float:
 def _widen(own: OwnCalibration, shortest: ShortestRanges) -> Calibration:
     """Return the prior with wide offsets, of the team and of each radio. It keeps only what all links share."""
     pairs = [each.robots if each.name == OFFSET.name else () for each in own.parameters]
-    of_radio = STATISTICS.sensors.wide_range_offset_m
+    of_radio = RADIO_OFFSETS.sigma_m
     shared = hypot(2 * of_radio, shortest.of_team) * own.is_offset
     added = np.outer(shared, shared) + of_radio**2 * count_shared_radios(pairs)
     for name, excess in shortest.excess.items():
