@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import groupby
-from math import ceil, inf, sqrt
+from math import inf, sqrt
 from pathlib import Path
 from typing import Any, Literal
 
@@ -24,13 +23,11 @@ from dgorl.estimator.pipeline.checkpoint import Checkpoint
 from dgorl.estimator.sensors.extreme_priors import explain_divergence
 from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
-from dgorl.estimator.store.store import MeasurementStore
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import checkpoint_due
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
-from dgorl.measurements import LONGEST, Measurement, known_at
-from dgorl.replay import Replay, Tick, known_starts, localize
+from dgorl.replay import Replay, Tick, localize
 from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.ambiguity import Rival, adopt_better, find_rivals
@@ -42,6 +39,7 @@ from dgorl.tools.smoothing.heights import SmoothedHeights, with_unsettled_side
 from dgorl.tools.smoothing.initial_guess import find_initial_guess
 from dgorl.tools.smoothing.team_poses import with_team_pose
 from dgorl.tools.smoothing.tuning import SMOOTHING
+from dgorl.tools.smoothing.whole_log import accept_log
 
 
 @dataclass(frozen=True, eq=False)
@@ -179,7 +177,7 @@ class Smoother:
 
     def smooth(self, live: Sequence[Tick]) -> Smoothed:
         """Return the smoothed log, given all updates that ``follow`` has yielded."""
-        view = self._accept_all()
+        view = accept_log(self._log, self._configuration, with_starts=self._initial == "known")
         with explain_divergence(self._configuration.priors):
             batch, rivals = self._optimize(view)
         stamps, egos = np.array([tick.stamp for tick in live]), tuple(live[0].estimates) if live else ()
@@ -214,22 +212,6 @@ class Smoother:
             bool(view.fixes),
             heights,
         )
-
-    def _accept_all(self) -> MeasurementView:
-        """Return the measurements of the whole log, including those that reached a live robot too late."""
-        log = self._log
-        store = MeasurementStore(self._configuration)
-        measurements: Iterable[Measurement] = (
-            *(known_starts(log, self._configuration.tags) if self._initial == "known" and log.live is None else ()),
-            *log.measurements,
-        )
-        if log.live is not None:
-            measurements = (m for step in log.live.steps for part in step.admitted for m in part.measurements)
-        span = min(self._configuration.history / 2, LONGEST)  # The store rejects data that is older than its history.
-        for index, part in groupby(sorted(measurements, key=known_at), lambda m: ceil(known_at(m) / span)):
-            store.extend(part)
-            store.accept(index * span + 1e-6, checkpoint_due=True)
-        return store.view
 
     def _optimize(self, view: MeasurementView) -> tuple[Batch, list[list[list[Rival]]]]:
         """Return the best solution that is found, and the rivals of each of its groups."""
