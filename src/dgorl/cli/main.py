@@ -21,6 +21,7 @@ GROUPS = {
         "run": "Estimate the relative poses of the robots in a log.",
         "inspect": "List the contents of a ROS bag or a log, and how each topic is used.",
         "calibrate": "Fit sensor parameters to a log, or a radio model to a table.",
+        "survey": "Find the positions of your anchors from one drive among them.",
         "convert": "Convert a log to another format.",
         "config": "Print a configuration template with all settings and their defaults.",
     },

@@ -22,11 +22,12 @@ def read(
     config: Path | None = None,
     *,
     needs_links: bool = True,
+    for_survey: bool = False,
 ) -> Log:
     """Read a log, or several bags as one log, and print the reader's notes to standard error. Raises DgorlError."""
     first = path if isinstance(path, Path) else path[0]
     with gc_paused():
-        bag = bag_options(first, bag_map, msgs)
+        bag = replace(bag_options(first, bag_map, msgs), for_survey=for_survey)
         log = formats.read(path, bag=bag, landmarks=landmarks, config=config, needs_links=needs_links)
     for note in log.notes:
         print_line(terminal(stderr=True), note)

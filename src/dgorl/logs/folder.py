@@ -46,20 +46,28 @@ _BETWEEN_ROBOTS = (*(kind.plural for kind in KINDS), "relative_poses")
 
 
 def read_folder(
-    path: Path, members: Mapping[str, Any] = MappingProxyType({}), config: Path | None = None, needs_links: bool = True
+    path: Path,
+    members: Mapping[str, Any] = MappingProxyType({}),
+    config: Path | None = None,
+    needs_links: bool = True,
+    *,
+    for_survey: bool = False,
 ) -> Log:
     """Read a log folder. Raises LogError with the file and the line of anything that is corrupt or ambiguous.
 
     ``members`` are the user's settings, which may declare the beacons that team.yaml lacks. ``config`` is their file,
     which may lie in the folder. Unless it ``needs_links``, the folder may lack all measurements between robots.
+    If it is read ``for_survey``, it needs no odometry.
     """
-    return _FolderReader(path, members, config, needs_links).read()
+    return _FolderReader(path, members, config, needs_links, for_survey).read()
 
 
 class _FolderReader:
     """Reads one log folder, and holds what its tables share: the team, the time unit and the report of skipped rows."""
 
-    def __init__(self, path: Path, members: Mapping[str, Any], config: Path | None, needs_links: bool) -> None:
+    def __init__(
+        self, path: Path, members: Mapping[str, Any], config: Path | None, needs_links: bool, for_survey: bool
+    ) -> None:
         self._path, self._report = path, ReadReport()
         self._needs_links = needs_links
         self._files = find_files(path, self._report, [config] if config else [])
@@ -83,6 +91,8 @@ class _FolderReader:
         types = self._team.configuration.get("odometry", {})
         expects_odometry = isinstance(types, str) or len(types) > len(self._tags)
         self._needs_odometry = expects_odometry or not has_surveyed_beacons(self._team.configuration)
+        if for_survey and "odometry" not in self._files:
+            self._needs_odometry = False
 
     def read(self) -> Log:
         report = self._report

@@ -151,6 +151,6 @@ def _read(path: Path, found: Format, bag: BagOptions, landmarks: bool, needs_lin
 
         return read_journal(path)
     if found is Format.FOLDER:
-        return read_folder(path, load_members(bag.config), bag.config, needs_links)
+        return read_folder(path, load_members(bag.config), bag.config, needs_links, for_survey=bag.for_survey)
     readers = {Format.PYFG: read_pyfg, Format.G2O: read_g2o, Format.TUM: read_tum}
     return readers[found](path)

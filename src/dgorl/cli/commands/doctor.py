@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Annotated
@@ -21,25 +22,16 @@ from tyro.conf import Positional, arg
 
 from dgorl.cli.parsing import File, Folder, FromTime, TopicMap, UntilTime
 from dgorl.cli.reading import read
+from dgorl.cli.settings_file import extend_settings, format_settings
 from dgorl.cli.terminal import plain_text, print_line, terminal
 from dgorl.configuration import (
-    Configuration,
-    find_removals,
-    load,
-    merge,
-    overlay,
-    site_map_of,
     supplied_settings,
-    without_removals,
 )
 from dgorl.errors import ConfigurationError, DgorlError, LogError
 from dgorl.findings import Code, Finding, Level, problem
 from dgorl.io.output_files import check_output, output_file
-from dgorl.io.text import counted, json_line, printable
-from dgorl.io.yaml_files import yaml_text
+from dgorl.io.text import counted, json_line
 from dgorl.logs.time_span import crop, find_span
-from dgorl.occupancy.setting import with_map_path
-from dgorl.protocol.releases import Settings
 from dgorl.sensing.faults import FIX, RADIO, SITE_MAP
 from dgorl.tools.diagnostics.installation import installation
 from dgorl.tools.diagnostics.log import check_log
@@ -128,40 +120,18 @@ def main(options: Options) -> None:
 
 def _write_settings(findings: Sequence[Finding], path: Path, options: Options, console: Console) -> None:
     """Write the settings of --config, changed by those of the findings, with each mistake as a comment."""
-    given = {} if options.config is None else load(options.config)
-    settings = _as_written(merge(Configuration(), without_removals(given), str(options.config)))
     mistakes = [finding for finding in findings if finding.settings]
-    for finding in mistakes:
-        settings = overlay(settings, finding.settings)
-    if given != without_removals(given):
-        settings = _with_removals(settings, options)
+    source = (options.log, *options.more_logs) if options.log else options.journal
+    assert source is not None
+    read_log = partial(read, source, options.map, options.msgs, config=options.config)
+    settings = extend_settings(options.config, [finding.settings for finding in mistakes], read_log)
     comments = ["Written by `dgorl doctor`, for --config or for team.yaml.", *(finding.what for finding in mistakes)]
-    text = "".join(f"# {printable(line)}\n" for line in comments) + (yaml_text(settings) if settings else "")
+    text = format_settings(settings, comments)
     with output_file(path, remedy=OTHER_PATH) as staged:
         staged.write_text(text, encoding="utf-8")
     unchanged = "only the settings of --config" if settings else "no correction, because none is needed or proved"
     done = f"the settings for {counted(len(mistakes), 'mistake')}" if mistakes else unchanged
     print_line(console, f"Wrote {done}: {path}")
-
-
-def _with_removals(settings: Settings, options: Options) -> Settings:
-    """Return settings that also remove the log's entries that --config removes, even if a repair adds others."""
-    source = (options.log, *options.more_logs) if options.log else options.journal
-    assert source is not None
-    log = read(source, options.map, options.msgs, config=options.config)
-    wanted = merge(log.settings(options.config), settings, "the repairs")
-    return overlay(settings, find_removals(supplied_settings(log.settings(settings)), supplied_settings(wanted)))
-
-
-def _as_written(configuration: Configuration) -> Settings:
-    """Return the supplied settings, with the height of each surveyed beacon as its third coordinate."""
-    settings = with_map_path(supplied_settings(configuration), site_map_of(configuration))
-    for name, place in settings.get("beacons", {}).items():
-        if place and isinstance(antenna := settings.get("antennas", {}).get(name), list) and not any(antenna[:2]):
-            settings["beacons"][name] = [*place, *settings["antennas"].pop(name)[2:]]
-    return {
-        name: value for name, value in settings.items() if name != "antennas" or value or not configuration.antennas
-    }
 
 
 def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:

@@ -15,7 +15,8 @@ class BagOptions:
 
     ``map`` is a topic map; without it, one is inferred. ``msgs`` is a folder of ``.msg`` files. ``more`` lists
     further bags of the same experiment, such as those of the other robots. ``config`` is a file of settings, which may
-    declare anchors as beacons, and tags.
+    declare anchors as beacons, and tags. A log that is read ``for_survey`` needs neither odometry nor the positions of
+    its anchors.
     """
 
     map: Path | None = None
@@ -23,6 +24,7 @@ class BagOptions:
     watch: Watch = lambda messages, _: messages
     more: tuple[Path, ...] = ()
     config: Path | None = None
+    for_survey: bool = False
 
 
 GUESSED = BagOptions()

@@ -53,7 +53,7 @@ def read_bag(path: Path, options: BagOptions = GUESSED) -> Log:
         members = load_members(options.config)
         beacons = members.get("beacons", {})
         if bag_map is None:
-            guessed = guess(bag, members)
+            guessed = guess(bag, members, for_survey=options.for_survey)
             if guessed.open:
                 raise LogError(path, None, f"{guessed.open[0]}. {WRITE_A_MAP}")
             bag_map = guessed.map
@@ -106,7 +106,7 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
             measurements += fixes[name].fixes(odometry, configuration, poses)
     measurements += _odometry_heights(bag, measurements, robots, configuration, account)
     first = first_odometry(measurements)
-    if not first and not (_has_only_tags(bag_map) and measurements):
+    if not first and not (_has_only_tags(bag_map, options) and measurements):
         raise LogError(bag.path, None, "the bag contains no valid odometry, so the robots' motion is unknown")
     truth, true_heights = split_truth({n: rows for n, robot in robots.items() if (rows := robot.truth()) is not None})
     if unused := [name for name, topic in bag.topics.items() if topic.count and name not in {*used, *account.unread}]:
@@ -125,8 +125,9 @@ def apply_map(bag: Bag, bag_map: BagMap, account: Account, options: BagOptions) 
     return log, _with_inferences(bag_map, robots, scales)
 
 
-def _has_only_tags(bag_map: BagMap) -> bool:
-    return bag_map.passive >= bag_map.robots.keys() and has_surveyed_beacons({"beacons": bag_map.beacons})
+def _has_only_tags(bag_map: BagMap, options: BagOptions) -> bool:
+    has_anchors = options.for_survey or has_surveyed_beacons({"beacons": bag_map.beacons})
+    return bag_map.passive >= bag_map.robots.keys() and has_anchors
 
 
 def _with_time_offsets(readings: list[Any], bag_map: BagMap) -> list[Any]:

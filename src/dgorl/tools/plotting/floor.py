@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl import se2
-from dgorl.occupancy.grid import FREE, OCCUPIED, UNKNOWN, Cells
+from dgorl.occupancy.grid import FREE, OCCUPIED, UNKNOWN, Cells, OccupancyMap
 from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
@@ -65,7 +65,7 @@ def plot_floors(
         figure.set_layout_engine("compressed", h_pad=0.1)
         for number, (floor, own_anchors) in enumerate(zip(floors, anchors, strict=True), 1):
             axes = figure.add_subplot(rows, columns, number)
-            _draw_cells(axes, floor, cells, paint_levels(floor, cells == FREE, factor), factor)
+            draw_cells(axes, floor.site_map, cells, paint_levels(floor, cells == FREE, factor), factor)
             _draw_marks(axes, floor, own_anchors)
             if floor is floors[recommended or 0]:
                 _number_passages(axes, floor)
@@ -82,7 +82,7 @@ def draw_map(axes: Axes, floor: FloorAssessment, anchors: Array) -> None:
     factor = ceil(max(floor.site_map.shape) / MOST_PIXELS)
     cells = floor.site_map.cells(factor)
     low, high = _find_bounds([floor], cells, factor, anchors)
-    _draw_cells(axes, floor, cells, np.zeros_like(cells), factor)
+    draw_cells(axes, floor.site_map, cells, np.zeros_like(cells), factor)
     axes.set(aspect="equal", xlim=(low[0], high[0]), ylim=(low[1], high[1]), xlabel="x [m]", ylabel="y [m]")
     axes.grid(color="#BBBBBB")
 
@@ -131,14 +131,15 @@ def _find_bounds(floors: Sequence[FloorAssessment], cells: Cells, factor: int, a
     return points.min(axis=0) - margin, points.max(axis=0) + margin
 
 
-def _draw_cells(axes: Axes, floor: FloorAssessment, cells: Cells, levels: Cells, factor: int) -> None:
+def draw_cells(axes: Axes, site_map: OccupancyMap, cells: Cells, levels: Cells, factor: int) -> None:
+    """Draw a map's ``cells``, each of ``factor`` by ``factor`` pixels, in the colors of their nonzero ``levels``."""
     from matplotlib.colors import to_rgba_array
     from matplotlib.transforms import Affine2D
 
     palette = (255 * to_rgba_array([*STATE_COLORS, *COLORS])).astype(np.uint8)
     pixels = palette[np.where(levels > 0, levels + len(STATE_COLORS) - 1, cells)]
-    height, width = factor * floor.site_map.resolution * np.array(cells.shape)
-    x, y, yaw = floor.site_map.origin
+    height, width = factor * site_map.resolution * np.array(cells.shape)
+    x, y, yaw = site_map.origin
     T_world_grid = Affine2D().rotate(yaw).translate(x, y)
     axes.imshow(pixels, origin="lower", extent=(0, width, 0, height), transform=T_world_grid + axes.transData)
     axes.set_facecolor(STATE_COLORS[UNKNOWN])

@@ -32,10 +32,11 @@ class Guess:
     passed_over: dict[str, str] = field(default_factory=dict)
 
 
-def guess(bag: Bag, members: Mapping[str, Any] = MappingProxyType({})) -> Guess:
+def guess(bag: Bag, members: Mapping[str, Any] = MappingProxyType({}), *, for_survey: bool = False) -> Guess:
     """Infer which topics of a bag hold which measurements. Only topics of types that DGORL can use are decoded.
 
-    ``members`` are the settings that declare beacons and tags.
+    ``members`` are the settings that declare beacons and tags. Tags need no robot among surveyed beacons, or among any
+    if the bag is read ``for_survey``.
     """
     defined = [topic for topic in bag.topics.values() if topic.count and topic.type in bag.definitions]
     shapes = {topic.name: shape for topic in defined if (shape := rule_for_type(bag.definitions, topic.type))}
@@ -43,7 +44,7 @@ def guess(bag: Bag, members: Mapping[str, Any] = MappingProxyType({})) -> Guess:
     bag.sample([*shapes, *(topic.name for topic in motion)])
     questions, passed_over, beacons = list(bag.questions), dict[str, str](), members.get("beacons", {})
     robots = guess_robots(bag, motion, questions, passed_over)
-    if not robots and has_surveyed_beacons(members):
+    if not robots and (has_surveyed_beacons(members) or (for_survey and beacons)):
         robots, rules = guess_tags(bag, shapes, members, questions, passed_over)
         for name, tag in robots.items():
             if len(own := [topic for topic in truth_topics(motion) if name in topic.split("/")]) == 1:
