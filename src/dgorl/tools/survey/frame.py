@@ -118,6 +118,7 @@ def adopt_entries(recording: Recording, state: State, covariances: Array) -> Con
         state.mean[indices] = as_rows(recording.stated_positions[agrees])
         state.sigma[indices] = np.sqrt(max(unexplained, SURVEY.tape_m**2))
     state.sigma[heights[np.isfinite(recording.stated_heights) & ~raised]] = SURVEY.tape_m
+    state.mean[heights[raised]] = state.heights[raised]
     return Contradictions(moved, raised)
 
 
@@ -138,7 +139,9 @@ def _align_robustly(found: Points, stated: Points, limits: Array) -> tuple[float
     motions = [align(fixed, moving, 0.0)]
     chosen = pairs[:: len(pairs) // _MOST_PAIRS + 1]
     agreeing = (find_misses(align(fixed[pair], moving[pair], 0.0)) < 1.0 for pair in chosen)
-    motions += (align(fixed[agrees], moving[agrees], 0.0) for agrees in agreeing if agrees.sum() >= 2)
+    motions += (
+        align(fixed[agrees], moving[agrees], 0.0) for agrees in agreeing if agrees.sum() >= max(2, len(found) / 2)
+    )
     costs = [float(np.sum(np.minimum(find_misses(motion), 1.0) ** 2)) for motion in motions]
     return min(costs), motions[int(np.argmin(costs))]
 

@@ -18,7 +18,6 @@ from dgorl.se2 import Array
 from dgorl.tools.survey.model import (
     Prediction,
     State,
-    curve_of,
     estimate_noise,
     find_tag_steps,
     predict,
@@ -28,7 +27,7 @@ from dgorl.tools.survey.model import (
 from dgorl.tools.survey.recording import WORLD_POSES, Recording, as_rows
 from dgorl.tools.survey.tuning import SURVEY
 
-_ITERATIONS, _TOLERANCE_M = 3, 1e-3
+_ITERATIONS, _PATIENT_ITERATIONS, _TOLERANCE_M = 3, 20, 1e-3
 """The limits of the core's solver within one round."""
 _WEAK = np.diag([SURVEY.free_m**-2, SURVEY.free_m**-2, pi**-2])
 _WEAK_WITHOUT_HEADING = np.diag([SURVEY.free_m**-2, SURVEY.free_m**-2, 1e8])
@@ -42,9 +41,10 @@ def optimize(recording: Recording, state: State, rounds: int = SURVEY.max_rounds
     seen, anchors = predict(recording, state, rows), state.layout.coordinates
     for _ in range(rounds):
         border = _build_border(recording, state, poses, seen, is_damped=True)
-        found, changes, _ = border.optimize(
-            state.poses[poses][None], np.zeros((1, len(state.values))), True, _ITERATIONS, _TOLERANCE_M
-        )
+        start = state.poses[poses][None], np.zeros((1, len(state.values)))
+        found, changes, _ = border.optimize(*start, True, _ITERATIONS, _TOLERANCE_M)
+        if not changes.any():  # The solver has spent its iterations on raising its damping.
+            found, changes, _ = border.optimize(*start, True, _PATIENT_ITERATIONS, _TOLERANCE_M)
         state.poses[poses] = found[0]
         state.values += changes[0]
         before = state.noise.copy()
@@ -61,7 +61,9 @@ def optimize_poses(recording: Recording, state: State, poses: Indices, rows: Ind
     seen = predict(recording, state, rows)
     problem = _build_problem(recording, state, poses, seen._replace(sigma=np.hypot(seen.sigma, SURVEY.first_noise_m)))
     problem.fixed[WORLD_POSES] = holds_first
-    state.poses[poses] = native.build(problem).optimize(problem.initial[None], 20, _TOLERANCE_M).poses[0]
+    state.poses[poses] = (
+        native.build(problem).optimize(problem.initial[None], _PATIENT_ITERATIONS, _TOLERANCE_M).poses[0]
+    )
 
 
 def find_information(recording: Recording, state: State) -> Array:
@@ -150,7 +152,7 @@ def _find_prior_information(recording: Recording, state: State) -> Array:
     """Return the prior's information matrix (p, p), in which the guessed heights share a part of their error."""
     information = np.diag(state.sigma**-2)
     heights = state.layout.coordinates[:, 2]
-    guessed = heights[state.sigma[heights] >= SURVEY.own_height_m]
+    guessed = heights[np.isnan(recording.stated_heights)]
     covariance = np.diag(state.sigma[guessed] ** 2) + SURVEY.shared_height_m**2
     information[np.ix_(guessed, guessed)] = np.linalg.inv(covariance)
     return information
@@ -182,17 +184,16 @@ def _find_range_effects(recording: Recording, state: State, seen: Prediction) ->
     layout, ranges, none = state.layout, seen.ranges, len(state.values)
     cells, slope = state.cells[seen.rows], (seen.z[:, 0] - seen.z[:, 1]) / seen.distance
     x, y = (np.append(each, none)[np.minimum(ranges.radio, recording.anchors)] for each in (layout.x, layout.y))
-    shared = np.broadcast_to(layout.shared, (len(cells), 4))
+    shared = np.broadcast_to(layout.shared, (len(cells), 3))
     parameters = np.column_stack(
         [x[:, 0], y[:, 0], x[:, 1], y[:, 1], layout.z[ranges.radio], layout.offset[ranges.radio], shared]
     )
-    derivatives = np.zeros((len(cells), 13, 5))
+    derivatives = np.zeros((len(cells), 12, 5))
     derivatives[:, :4, :4] = np.eye(4)
     derivatives[:, 4, 4] = -slope
     derivatives[:, 5, 4] = slope
     derivatives[:, 6:9, 4] = -1.0
-    derivatives[:, 9, 4] = -curve_of(seen.distance)
-    derivatives[:, 10, 4] = -seen.distance
-    derivatives[:, 11, :4] = as_rows(ranges.velocity).reshape(-1, 4)
-    derivatives[:, 12, 4] = -1.0
+    derivatives[:, 9, 4] = -seen.distance
+    derivatives[:, 10, :4] = as_rows(ranges.velocity).reshape(-1, 4)
+    derivatives[:, 11, 4] = -1.0
     return Effects(np.column_stack([parameters, np.where(cells < 0, none, cells)]), derivatives)

@@ -5,12 +5,12 @@ from itertools import combinations
 from math import tau
 
 import numpy as np
-from scipy.sparse.csgraph import connected_components, shortest_path
 
 from dgorl import _core, se2
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import body_pose
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.graph import align
 from dgorl.tools.survey.graph import optimize, optimize_poses
@@ -176,7 +176,7 @@ def _place_from(recording: Recording, state: State, rows: Indices, *, is_final: 
         if len(own := rows[anchors == anchor]) < SURVEY.least_ranges:
             continue
         seen = predict(recording, state, own[:: len(own) // 1000 + 1])
-        if not state.is_placed[anchor]:  # The bias that depends on the distance is not known yet.
+        if not state.is_placed[anchor]:  # Its own offset and its distance are not known yet.
             seen = seen._replace(bias=np.full(len(seen.rows), state.values[state.layout.shared[0]]))
         spheres = find_spheres(seen, anchor).thin()
         found = spheres.search()
@@ -226,10 +226,11 @@ def _multilaterate(anchors: Points, radii: Array) -> Points:
 def _lay_out(recording: Recording, state: State) -> None:
     """Place the largest connected set of anchors by classical scaling of their distances, in an arbitrary frame."""
     distances = _estimate_distances(recording, state)
-    _, labels = connected_components(distances, directed=False)
+    graphs = load_scipy("sparse.csgraph")
+    _, labels = graphs.connected_components(distances, directed=False)
     chosen: Mask = labels == np.bincount(labels).argmax()
     if chosen.sum() >= 3:
-        squares = shortest_path(distances[np.ix_(chosen, chosen)], directed=False) ** 2
+        squares = graphs.shortest_path(distances[np.ix_(chosen, chosen)], directed=False) ** 2
         centering = np.eye(len(squares)) - 1.0 / len(squares)
         values, vectors = np.linalg.eigh(-0.5 * centering @ squares @ centering)
         state.place(chosen, as_points(vectors[:, -2:] * np.sqrt(np.abs(values[-2:]))))

@@ -1,8 +1,8 @@
 """The unknowns of a survey, and the ranges that they predict.
 
-A range is d · (1 + scale) + curve · log(d / 3 m) + a common offset + the offsets of its two radios + a slow error
-+ noise, where d is the distance between the antennas. The slow error belongs to the anchor and to the cell of the site
-from which it is measured.
+A range is d · (1 + scale) + a common offset + the offsets of its two radios + a slow error + noise, where d is the
+distance between the antennas. The slow error belongs to the anchor and to the cell of the site from which it is
+measured.
 """
 
 from dataclasses import dataclass, replace
@@ -17,6 +17,8 @@ from dgorl.estimator.sensors.priors import presumed_model
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
+from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
+from dgorl.tools.smoothing.tuning import SMOOTHING
 from dgorl.tools.survey.recording import Mask, Points, Ranges, Recording, as_points
 from dgorl.tools.survey.tuning import SURVEY
 
@@ -29,7 +31,7 @@ class Layout(NamedTuple):
     """The indices of the parameters for A anchors among R radios. The slow errors follow from ``slow`` on.
 
     ``x`` and ``y`` have shape (A,). ``z`` (R,) is an anchor's height, or the offset of a drone's reported heights.
-    ``offset`` is (R,), ``shared`` holds the common offset, the curve, the scale and the delay, and ``odometry`` (R, 4)
+    ``offset`` is (R,), ``shared`` holds the common offset, the scale and the delay, and ``odometry`` (R, 4)
     holds the ``ODOMETRY_ERRORS``. The rows of the anchors in it mean nothing.
     """
 
@@ -89,9 +91,9 @@ class State:
 
 
 def create_state(recording: Recording) -> State:
-    """Return the priors, with no pose and no anchor located. Stated heights are only as good as guesses so far."""
+    """Return the priors, with no pose and no anchor located. Stated heights are weak, so that the log tests them."""
     anchors, radios, ranges = recording.anchors, len(recording.names), recording.ranges
-    ends = list(accumulate([anchors, anchors, radios, radios, 4, len(ODOMETRY_ERRORS) * (radios - anchors)]))
+    ends = list(accumulate([anchors, anchors, radios, radios, 3, len(ODOMETRY_ERRORS) * (radios - anchors)]))
     x, y, z, offset, shared, odometry = np.split(np.arange(ends[-1]), ends[:-1])
     odometry = np.pad(odometry.reshape(-1, len(ODOMETRY_ERRORS)), ((anchors, 0), (0, 0)))
     mean, sigma = np.zeros(ends[-1]), np.full(ends[-1], inf)
@@ -100,9 +102,11 @@ def create_state(recording: Recording) -> State:
         np.nanmedian(stated) if np.isfinite(stated).any() else SURVEY.anchor_rise_m + moving.sum() / max(len(moving), 1)
     )
     mean[z[:anchors]] = np.where(np.isnan(stated), usual, stated)
-    sigma[z] = np.concatenate([np.full(anchors, SURVEY.own_height_m), _find_level_sigmas(recording)])
+    sigma[z] = np.concatenate(
+        [np.where(np.isnan(stated), SURVEY.own_height_m, SURVEY.untested_height_m), _find_level_sigmas(recording)]
+    )
     sigma[offset] = SURVEY.own_offset_m
-    sigma[shared] = SURVEY.common_offset_m, SURVEY.range_curve_m, SURVEY.range_scale, SURVEY.range_delay_s
+    sigma[shared] = SURVEY.common_offset_m, SURVEY.range_scale, SURVEY.range_delay_s
     for radio in range(anchors, radios):
         model = presumed_model(STATISTICS, recording.configuration, recording.names[radio])
         sigma[odometry[radio]] = [SURVEY.odometry_prior_factor * getattr(model, name) for name in ODOMETRY_ERRORS]
@@ -164,7 +168,7 @@ def select_usable(recording: Recording, state: State) -> Indices:
 def predict(recording: Recording, state: State, rows: Indices) -> Prediction:
     """Return the prediction of some ranges."""
     ranges, layout, values = recording.ranges.take(rows), state.layout, state.values
-    common, curve, scale, delay = values[layout.shared]
+    common, scale, delay = values[layout.shared]
     origins = np.append(state.positions, np.zeros(len(recording.names) - recording.anchors))
     local = ranges.point + origins[ranges.radio] + delay * ranges.velocity
     is_tag = recording.is_tag[ranges.pose]
@@ -173,7 +177,7 @@ def predict(recording: Recording, state: State, rows: Indices) -> Prediction:
     ends = as_points(poses) + np.exp(1j * poses[..., 2]) * local
     z = ranges.z + values[layout.z[ranges.radio]]
     distance = np.hypot(np.abs(ends[:, 0] - ends[:, 1]), z[:, 0] - z[:, 1]) + 1e-9
-    bias = common + values[layout.offset[ranges.radio]].sum(axis=1) + curve * curve_of(distance) + scale * distance
+    bias = common + values[layout.offset[ranges.radio]].sum(axis=1) + scale * distance
     slow = np.where(state.cells[rows] < 0, 0.0, values[state.cells[rows]])
     sigma = state.noise[_noise_groups(recording, ranges)] * _noise_growth(ranges)
     return Prediction(rows, ranges, local, ends, z, distance, bias, slow, sigma)
@@ -188,11 +192,6 @@ def find_tag_steps(recording: Recording, state: State, poses: Indices) -> Points
     return np.asarray(as_points(state.poses[after] - state.poses[before]) / np.maximum(after - before, 1))
 
 
-def curve_of(distance: Array) -> Array:
-    """Return the shape of the bias that depends on the distance in meters. It is flat in the near field."""
-    return np.asarray(np.log(np.maximum(distance, 0.5) / 3.0))
-
-
 def robust_cost(residuals: Array) -> Array:
     """Return the costs in nats of residuals in σ, which are positive for ranges that are too long."""
     width = np.where(residuals > 0.0, SURVEY.long_width, SURVEY.short_width)
@@ -202,31 +201,36 @@ def robust_cost(residuals: Array) -> Array:
 def estimate_noise(recording: Recording, state: State, seen: Prediction) -> None:
     """Set the noise levels from the shorter half of the ranges, which obstacles do not touch.
 
-    No anchor counts as noisier than the typical one, because a misplaced anchor would then stay where it is.
+    An anchor fits a few ranges too well, so their level is drawn toward the usual one. No anchor counts as noisier than
+    the typical one, because a misplaced anchor would then stay where it is.
     """
     groups, errors = _noise_groups(recording, seen.ranges), seen.error / _noise_growth(seen.ranges)
-    present = np.unique(groups)
+    present, counts = np.unique(groups, return_counts=True)
     low, high = np.array([np.quantile(errors[groups == group], [0.1, 0.45]) for group in present]).T
     levels = (high - low) / 1.156  # The two quantiles of a Gaussian are this many σ apart.
+    freedom = np.maximum(counts - SURVEY.least_ranges, 0)
+    weight = freedom / (freedom + SMOOTHING.noise_prior_dof)
+    levels = np.sqrt(weight * levels**2 + (1.0 - weight) * DEFAULT_RANGE_SIGMA**2)
     state.noise[:] = max(np.median(levels), SURVEY.least_noise_m)
     state.noise[present] = levels.clip(SURVEY.least_noise_m, state.noise[0])
     state.noise[-1] = max(state.noise[-1], SURVEY.static_noise_m)
 
 
 def add_slow_errors(recording: Recording, state: State) -> None:
-    """Give each anchor a slow error for every cell from which it is measured. The cells grow with the path's extent."""
+    """Give each anchor a slow error for every cell from which it is measured. The cells grow with its reach."""
     seen = predict(recording, state, select_usable(recording, state))
     own = (seen.ranges.radio[:, 0] >= recording.anchors) & (seen.ranges.radio[:, 1] < recording.anchors)
     if not own.any():
         return
+    anchors, z = seen.ranges.radio[own, 1], seen.z[own, 0]
     points = seen.ends[own, 0] - seen.ends[own, 0].mean()
     points *= np.exp(-0.5j * np.angle(np.mean(points**2)))  # The cells then do not depend on the frame.
-    places = np.column_stack([points.real, points.imag, seen.z[own, 0] - seen.z[own, 0].min()])
-    size = max(SURVEY.least_cell_m, float(np.std(points)) / 2)
-    while (cells := _number_cells(seen.ranges.radio[own, 1], places / size)).max() >= max(
-        SURVEY.max_cells, 8 * recording.anchors
-    ):
-        size *= 1.25
+    places, sizes = np.column_stack([points.real, points.imag, z - z.min()]), np.zeros((len(z), 1))
+    for anchor in np.unique(anchors):
+        sizes[anchors == anchor] = max(SURVEY.least_cell_m, float(np.std(points[anchors == anchor])) / 2)
+    most = max(SURVEY.max_cells, SURVEY.least_cells * recording.anchors)
+    while (cells := _number_cells(anchors, places / sizes)).max() >= most:
+        sizes *= 1.25
     sigmas = np.zeros(cells.max() + 1)
     sigmas[cells] = slow_sigmas(recording, state, seen.ranges)[own]
     state.cells[seen.rows[own]] = len(state.values) + cells

@@ -3,9 +3,9 @@
 from typing import NamedTuple
 
 import numpy as np
-from scipy.optimize import least_squares
 
 from dgorl.estimator.optimization.problem import Indices
+from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 from dgorl.tools.survey.model import Prediction, State, robust_cost, slow_sigmas
 from dgorl.tools.survey.recording import Points, Recording
@@ -95,5 +95,5 @@ def find_optima(recording: Recording, state: State, seen: Prediction, anchor: in
 
     across = complex(reflect(complex(x, y), centers))
     starts = [(x, y, z), (across.real, across.imag, z), (x, y, z + 2.0 * rises.mean())]
-    fits = (least_squares(find_residuals, [*start, 0.0], max_nfev=30) for start in starts)
+    fits = (load_scipy("optimize").least_squares(find_residuals, [*start, 0.0], max_nfev=30) for start in starts)
     return [Optimum(fit.x[:3], float(fit.cost)) for fit in fits]

@@ -159,8 +159,7 @@ def arrange(view: MeasurementView) -> Recording:
     information = np.tile(np.diag([SURVEY.tag_step_m**-2, SURVEY.tag_step_m**-2, 1e8]), (count, 1, 1))
     for track in tracks:
         if track.segment is not None and len(later := track.poses[1:]):
-            steps[later], stated = odometry([track.segment], [track.first], [track.first + len(later)])
-            information[later] = stated / SURVEY.odometry_variance_factor
+            steps[later], information[later] = odometry([track.segment], [track.first], [track.first + len(later)])
     ranges = _attach(view, names, tracks, steps, rows)
     fixes = tuple(fix for track in tracks for fix in _place_fixes(view, track))
     return Recording(view, names, len(anchors), tuple(tracks), steps, information, ranges, fixes)

@@ -15,7 +15,7 @@ from dgorl.runtime.blas import one_blas_thread
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.whole_log import accept_log
 from dgorl.tools.survey import verdict
-from dgorl.tools.survey.frame import adopt_entries, choose_frame
+from dgorl.tools.survey.frame import Frame, adopt_entries, choose_frame
 from dgorl.tools.survey.graph import find_cost, optimize
 from dgorl.tools.survey.initial_guess import find_initial_guesses
 from dgorl.tools.survey.model import Prediction, State, add_slow_errors, create_state, predict, select_usable
@@ -64,14 +64,17 @@ def _survey(recording: Recording, *, is_mirrored: bool) -> Survey:
     covariances = find_covariances(recording, state, seen)
     frame = choose_frame(recording, state, covariances, is_mirrored=is_mirrored)
     covariances = find_covariances(recording, state, _predict_all(recording, state))
+    if frame is Frame.ENTRIES:
+        verdict.check_entries(recording, state)
     contradictions = adopt_entries(recording, state, covariances)
     if np.isfinite(recording.stated_positions).any() or np.isfinite(recording.stated_heights).any():
         optimize(recording, state)
-        frame = choose_frame(recording, state, covariances, is_mirrored=is_mirrored)
+        if frame is not Frame.ENTRIES:  # Nothing has held it meanwhile.
+            choose_frame(recording, state, covariances, is_mirrored=is_mirrored)
         covariances = find_covariances(recording, state, _predict_all(recording, state))
     seen = _predict_all(recording, state)
     optima = _find_all_optima(recording, state, seen)
-    doubts = verdict.check_sides(recording, optima)
+    doubts = verdict.check_sides(recording, optima, covariances)
     anchors = {
         recording.names[anchor]: Anchor(
             state.values[state.layout.coordinates[anchor]],
@@ -119,17 +122,22 @@ def _find_all_optima(recording: Recording, state: State, seen: Prediction) -> di
 
 
 def _adopt_better_optima(recording: Recording, state: State) -> bool:
-    """Move the anchors that fit better across the path or its height, and return whether there are any."""
+    """Move the anchors that fit better across the path or its height, or nearer to their entries. Say if any moved."""
     has_moved = False
     for anchor, optima in _find_all_optima(recording, state, _predict_all(recording, state)).items():
-        if (best := min(optima, key=lambda each: each.cost)).cost < optima[0].cost - 1.0:
+        best, entry = min(optima, key=lambda each: each.cost), recording.stated_positions[anchor]
+        if np.isfinite(entry):
+            plausible = (each for each in optima if each.cost < best.cost + SURVEY.rival_cost)
+            best = min(plausible, key=lambda each: abs(complex(*each.position[:2]) - entry))
+        is_across = np.hypot(*(best.position - optima[0].position)[:2]) > SURVEY.rival_distance_m
+        if best.cost < optima[0].cost - 1.0 or (is_across and np.isfinite(entry)):
             state.values[state.layout.coordinates[anchor]] = best.position
             has_moved = True
     return has_moved
 
 
 def _find_range_offset(recording: Recording, state: State, seen: Prediction, anchor: int) -> float:
-    """Return the offset that corrects an anchor's typical range. The settings have no curve, so it includes that."""
+    """Return the offset that corrects an anchor's typical range. It includes the effect of the scale."""
     rows, other = find_ends(seen, anchor)
     if (is_moving := seen.ranges.radio[rows, other] >= recording.anchors).any():
         excesses = (seen.ranges.meters - seen.distance)[rows[is_moving]]

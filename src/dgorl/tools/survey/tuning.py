@@ -11,15 +11,14 @@ class SurveyTuning:
     """The offset that all ranges share."""
     own_offset_m: float = 0.1
     """The further offset of each radio."""
-    range_curve_m: float = 0.1
-    """The growth of the offset with the logarithm of the distance, because a weaker signal is detected later."""
     range_scale: float = 0.01
     range_delay_s: float = 0.1
     least_slow_error_m: float = 0.05
     """The error that multipath gives a link in one cell. Driving there again does not average it out."""
     least_cell_m: float = 1.0
     max_cells: int = 600
-    """The cells grow until all links together have no more than this, because the work grows with the square."""
+    least_cells: int = 16
+    """The work grows with the square of the cells, so the first limits them, unless each anchor has fewer."""
     least_noise_m: float = 0.04
     first_noise_m: float = 0.5
     """The noise that is assumed until the initial guess fits."""
@@ -38,6 +37,8 @@ class SurveyTuning:
     own_height_m: float = 1.0
     shared_height_m: float = 1.0
     """The parts of the error of that expectation that each anchor has alone, and that all share."""
+    untested_height_m: float = 3.0
+    """A stated height until the survey has tested it. It only chooses between above and below the path."""
     height_step_m: float = 0.3
     """Damps each round's change of a height, on which the ranges depend far from linearly."""
     tape_m: float = 0.05
@@ -45,8 +46,6 @@ class SurveyTuning:
     free_m: float = 30.0
     """The weak prior at the current value that keeps an unconstrained position determined."""
 
-    odometry_variance_factor: float = 4.0
-    """The odometry's noise is not estimated, so its configured variance is widened by this factor."""
     odometry_prior_factor: float = 3.0
     """The factor on the tracker's priors of the odometry's scales and drifts. It stands in for their heavy tails."""
     tag_step_m: float = 0.25
@@ -63,7 +62,7 @@ class SurveyTuning:
     better_guess_share: float = 0.05
     """A later initial guess wins if it lowers the cost by this share. Correlated errors explain smaller differences."""
     least_ranges: int = 4
-    """Fewer ranges cannot place an anchor."""
+    """An anchor has this many unknowns, so fewer ranges cannot place it."""
     rough_rounds: int = 4
     max_rounds: int = 12
     """The limits on the rounds that renew the weights, the noise levels and the linearization of the heights."""
@@ -74,6 +73,8 @@ class SurveyTuning:
     likely_rival_cost: float = 2.2
     """With less, its probability exceeds 10 %, and the survey is refused."""
     rival_distance_m: float = 0.5
+    rival_sigmas: float = 2.0
+    """It is another position only beyond both limits. The anchor's ellipse covers a nearer one."""
     pattern_m: float = 0.05
     pattern_offset_m: float = 0.15
     """The errors of a position and of an offset that the antennas' patterns cause. No residual shows them."""
@@ -95,6 +96,8 @@ class SurveyTuning:
     doubtful_position_m: float = 0.5
     doubtful_height_m: float = 0.25
     """An anchor with a larger σ is reported."""
+    max_entry_miss_share: float = 0.25
+    """Entries define no frame if most of them miss the survey by this share of their spread."""
     contradiction_sigmas: float = 3.5
     least_contradiction_m: float = 0.3
     """An entry is contradicted if it differs from the survey by more than both."""

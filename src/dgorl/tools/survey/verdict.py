@@ -9,6 +9,7 @@ from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.findings import Finding, note, warning
 from dgorl.io.text import counted
+from dgorl.se2 import Array
 from dgorl.tools.survey.frame import Contradictions, are_collinear, find_triangle, has_handedness, is_left
 from dgorl.tools.survey.model import Prediction, State
 from dgorl.tools.survey.placement import Optimum, find_ends
@@ -73,11 +74,25 @@ def _find_held_poses(recording: Recording) -> Indices:
     return np.array(held, np.int64)
 
 
-def check_sides(recording: Recording, optima: Mapping[int, Sequence[Optimum]]) -> list[Finding]:
+def check_entries(recording: Recording, state: State) -> None:
+    """Raise SurveyError if the entries that should define the frame have another shape than the survey."""
+    is_stated = np.isfinite(recording.stated_positions) & state.is_placed
+    stated, found = recording.stated_positions[is_stated], state.positions[is_stated]
+    miss = float(np.median(np.abs(stated - found)))
+    if miss > max(SURVEY.max_entry_miss_share * float(np.std(found)), SURVEY.misfit_m):
+        raise SurveyError(
+            f"the positions under `beacons` miss it by about {miss:.1f} m, so they define no frame; check that they "
+            "are in meters with y to the left of x, or set the doubtful ones to `null`"
+        )
+
+
+def check_sides(recording: Recording, optima: Mapping[int, Sequence[Optimum]], covariances: Array) -> list[Finding]:
     """Return a warning for each anchor that another position may fit. Raises SurveyError if that is likely."""
     likely, findings = {}, []
     for anchor, (found, *others) in optima.items():
-        rivals = [each for each in others if hypot(*(each.position - found.position)[:2]) > SURVEY.rival_distance_m]
+        ellipse = SURVEY.rival_sigmas * np.sqrt(np.linalg.eigvalsh(covariances[anchor, :2, :2])[-1])
+        reach = max(SURVEY.rival_distance_m, ellipse)
+        rivals = [each for each in others if hypot(*(each.position - found.position)[:2]) > reach]
         rival, name = min(rivals, key=lambda each: each.cost, default=None), recording.names[anchor]
         if rival is None or rival.cost > found.cost + SURVEY.rival_cost:
             continue
@@ -151,7 +166,7 @@ def _report_entries(recording: Recording, state: State, contradictions: Contradi
             what = f"the anchors {names[anchor]} and {names[other]} are swapped"
             yield warning(AREA, what, "the survey replaces their entries")
     if 2 * len(moved) > np.isfinite(stated[state.is_placed]).sum():
-        what = "most entries contradict the survey, so they may be mirrored, in another unit or in another frame"
+        what = "most entries contradict the survey, so they are rough, or in another frame"
         yield warning(AREA, what, "check that the survey's frame is the one that you need")
     for anchor in np.flatnonzero(contradictions.heights).tolist():
         entry = recording.stated_heights[anchor]
