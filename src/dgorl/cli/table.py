@@ -171,6 +171,8 @@ def _describe_smoothing(smoothed: Mapping[str, Any], robots: Sequence[str]) -> I
         yield f"Without smoothing, {100 * live['tracked_fraction']:.1f} % were located{error}."
     if smoothed["trajectory_rmse_m"] is not None:
         yield f"After one rigid alignment, the trajectories have an RMSE of {smoothed['trajectory_rmse_m']:.2f} m."
+    for each in smoothed.get("warnings", ()):
+        yield as_sentences(f"warning: {each['what']}", each["advice"])
     parts = smoothed["other_parts"]
     written = {*smoothed["robots"], *(robot for part in parts.values() for robot in part["robots"])}
     if smoothed["frame"] is None:

@@ -45,6 +45,7 @@ def summarize_smoothing(smoothed: Smoothed, live: Records) -> dict[str, Any]:
         "robots": list(smoothed.trajectories),
         "trajectory_rmse_m": float(np.sqrt(squares.mean())) if len(squares) else None,
         "live": figures(live.between_robots()),
+        "warnings": [each.as_entry() for each in smoothed.warnings],
         "other_parts": {
             name: {"robots": list(part), "start": _span(part)[0], "end": _span(part)[1]}
             for name, part in _other_parts(smoothed).items()

@@ -25,6 +25,7 @@ from dgorl.estimator.sensors.models import Sensors
 from dgorl.estimator.store.segments import Trajectory
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.estimator.times import checkpoint_due
+from dgorl.findings import Finding
 from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.replay import Replay, Tick, localize
@@ -32,6 +33,7 @@ from dgorl.runtime.deferred import changed
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.ambiguity import Rival, adopt_better, find_rivals
 from dgorl.tools.smoothing.batch import Batch, Priors, optimize_batch
+from dgorl.tools.smoothing.beacons import survey_unknown_beacons
 from dgorl.tools.smoothing.causal import CausalRun, Fault
 from dgorl.tools.smoothing.estimates import GroupEstimates
 from dgorl.tools.smoothing.graph import GraphBuilder
@@ -50,13 +52,15 @@ class Smoothed:
         trajectories: For each robot, rows (T, 4) of t, x, y and heading, in one common frame. Times at which a robot is
             faulty or was never located are left out. An ambiguous stretch holds the most probable solution.
         dead_reckoning: The same rows according to the configured odometry alone, from the first smoothed pose on.
-        beacons: The position (2,) of each beacon in that frame.
+        beacons: The position (2,) of each beacon in that frame. Those that only ranges place come from a survey, and
+            are left out if it fails.
         frame: ``world`` if known poses or beacons define the frame, or else the robot whose first pose is the origin.
             It is None if no robot was ever located.
         calibration: The sensor calibration and noise levels of the whole log, or None if nothing was estimated.
         scatter: For each kind of measurement, the scatter of single values divided by their configured σ. Unlike the
             noise level in ``calibration``, it makes no allowance for correlated errors.
         live: The updates of the replay, which use no later measurements. Their graphs are empty.
+        warnings: Why that survey has failed or is doubtful. Each has the sentences ``what`` and ``advice``.
     """
 
     trajectories: Mapping[str, Array]
@@ -71,6 +75,7 @@ class Smoothed:
     _unconfirmed: Mapping[float, Set[str]] | None = field(default=None, repr=False)  # A released parameter name.
     _has_fixes: bool = field(default=False, repr=False)
     _heights: SmoothedHeights | None = field(default=None, repr=False)
+    warnings: Sequence[Finding] = ()
 
     def __len__(self) -> int:
         return len(self.live)
@@ -177,7 +182,11 @@ class Smoother:
 
     def smooth(self, live: Sequence[Tick]) -> Smoothed:
         """Return the smoothed log, given all updates that ``follow`` has yielded."""
-        view = accept_log(self._log, self._configuration, with_starts=self._initial == "known")
+        accept = partial(accept_log, self._log, with_starts=self._initial == "known")
+        view = accept(self._configuration)
+        unknown = survey_unknown_beacons(view)
+        if (with_heights := unknown.add_heights(view)) is not None:
+            view = accept(with_heights)
         with explain_divergence(self._configuration.priors):
             batch, rivals = self._optimize(view)
         stamps, egos = np.array([tick.stamp for tick in live]), tuple(live[0].estimates) if live else ()
@@ -190,6 +199,7 @@ class Smoother:
         for key, each in self._causal.faults().items():
             faults.setdefault(key.robot, []).extend(each)
         trajectories, beacons, frame = _in_common_frame(groups[0], has_world=has_world[0]) if groups else ({}, {}, None)
+        beacons, warnings = unknown.replace_in(beacons, trajectories)
         reckoned = {robot: _dead_reckon(view.trajectories[robot], rows) for robot, rows in trajectories.items()}
         scatter = {kind: sqrt(level.white) for (kind, *_), level in batch.levels.items() if kind in view.tables}
         heights = None
@@ -211,6 +221,7 @@ class Smoother:
             unverified,
             bool(view.fixes),
             heights,
+            warnings,
         )
 
     def _optimize(self, view: MeasurementView) -> tuple[Batch, list[list[list[Rival]]]]:

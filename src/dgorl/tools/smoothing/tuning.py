@@ -79,6 +79,9 @@ class SmoothingTuning:
     misfit_odometry_square: float = 70.0
     """A robot is also inconsistent if a block's 30 squared odometry residuals exceed this χ² quantile of 10⁻⁴."""
 
+    beacon_height_sigmas: float = 2.0
+    """The surveyed heights of beacons replace the assumed ones if they differ by this many σ, as an RMS."""
+
     formation_blocks: int = 3
     """Robots form a formation once they have no relative motion for this many blocks of 5 s in a row."""
 
