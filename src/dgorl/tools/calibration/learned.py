@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from math import sqrt
 from statistics import median
 from typing import Any, Literal
@@ -29,6 +30,10 @@ from dgorl.tools.smoothing.smoother import Smoothed, Smoother
 
 MOUNTING = "sensor position and lag"
 """The title of the table with the lever arms and the lag."""
+INSEPARABLE = (
+    "The log cannot separate the range offset of a beacon from its unknown position, so those ranges give no offset. "
+    "`dgorl survey` writes both together."
+)
 
 
 def checkpoint_estimates(log: Log) -> Iterator[Estimate]:
@@ -56,16 +61,34 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
     if calibration is not None:
         calibration = with_clear_biases(calibration, replay_clear_links(log, configuration))
+    calibration, notes = _without_unknown_beacons(calibration, configuration) if calibration else (None, ())
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Fix | Height | RelativePose | YawRate)
     )
     team = [] if calibration is None else _team_fits(calibration, scatter, log, rows)
     if calibration is None or not any(fit.values for fit in team):
         what = "the log has no ground truth and does not determine any setting without it; add --truth FILE"
-        raise LogError(log.path, None, what)
+        raise LogError(log.path, None, ". ".join([what, *notes]).removesuffix("."))
+    team = [replace(fit, notes=(*fit.notes, *notes)) if fit.section == "ranging" else fit for fit in team]
     involved = {name: sum(n for (_, names), n in rows.items() if name in names) for name in log.members}
     involved = {name: count for name, count in involved.items() if name not in log.tags}
     return (*team, *fit_devices(log, calibration, configuration, involved), *_individual_fits(calibration, rows))
+
+
+def _without_unknown_beacons(
+    calibration: TeamCalibration, configuration: Configuration
+) -> tuple[TeamCalibration, tuple[str, ...]]:
+    """Return a calibration without the range biases of the beacons of unknown position, and a note if it had any.
+
+    Such a beacon can move away or rise to make up for a bias, which the planar graph takes for information.
+    """
+    unknown = {name for name, position in configuration.beacons.items() if position is None}
+    parameters, covariance = calibration.parameters, calibration.covariance
+    kept = [k for k, each in enumerate(parameters) if each.name != "range_bias" or unknown.isdisjoint(each.robots)]
+    if len(kept) == len(parameters):
+        return calibration, ()
+    covariance = None if covariance is None else covariance[kept][:, kept]
+    return replace(calibration, parameters=tuple(parameters[k] for k in kept), covariance=covariance), (INSEPARABLE,)
 
 
 def _estimate(log: Log, configuration: Configuration) -> tuple[TeamCalibration | None, Mapping[str, float]]:
