@@ -5,8 +5,9 @@ need no common frame, so they can be compared with the configured ones.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import combinations
 from math import dist
 
@@ -15,13 +16,15 @@ import numpy as np
 from dgorl.configuration import Configuration, merge
 from dgorl.estimate import Status
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
-from dgorl.findings import Finding, ok, problem, warning
+from dgorl.findings import Finding, Level, ok, problem, warning
 from dgorl.logs.log import Log
 from dgorl.measurements import Range, known_at
 from dgorl.replay import replay
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import robots_of
 from dgorl.tools.evaluation.clear_links import ClearLinks
+from dgorl.tools.survey.result import SurveyError
+from dgorl.tools.survey.surveyor import survey_log
 
 AREA = "beacons"
 _SETTLING_S, _LONGEST_TRIAL_S = 60.0, 300.0
@@ -39,6 +42,7 @@ _LEAST_CHECKPOINTS = 4
 """The distance between two beacons is used only if it was estimated at this many checkpoints (one every 5 s)."""
 _UNITS = {0.3048: "feet", 0.01: "centimeters", 0.001: "millimeters"}
 """The units that positions may have by mistake, by their length in meters."""
+_MOVED = "{} is not at its configured position"
 
 Positions = Mapping[str, tuple[float, float]]
 Distances = Mapping[tuple[str, str], tuple[float, float]]
@@ -66,7 +70,7 @@ def check_beacons(log: Log, configuration: Configuration, links: ClearLinks | No
             return
         yield ok(AREA, f"the positions of {_names(sorted({name for pair in found for name in pair}))} fit the data")
         return
-    yield _diagnosis(found, positions)
+    yield _diagnosis(found, positions, partial(_survey_again, log, configuration))
 
 
 def coincident_beacons(configuration: Configuration, measured: Collection[tuple[str, str]] = ()) -> Iterator[Finding]:
@@ -157,7 +161,7 @@ def _misfits(found: Distances, positions: Positions) -> set[tuple[str, str]]:
     return wrong
 
 
-def _diagnosis(found: Distances, positions: Positions) -> Finding:
+def _diagnosis(found: Distances, positions: Positions, survey_again: Callable[[str], Finding | None]) -> Finding:
     """Return a finding with the simplest mistake in the beacon positions that explains the estimated distances."""
     names = sorted({name for pair in found for name in pair})
     for factor, unit in _UNITS.items():
@@ -172,27 +176,31 @@ def _diagnosis(found: Distances, positions: Positions) -> Finding:
     for name in names:
         others = {pair: known for pair, known in found.items() if name not in pair}
         if len(names) > 3 and others and not _misfits(others, positions):
-            position = _trilaterated(name, found, positions)
-            where = "" if position is None else f"; the measurements put it at [{position[0]:.1f}, {position[1]:.1f}]"
-            return problem(AREA, f"{name} is not at its configured position", f"measure its position again{where}")
+            return survey_again(name) or problem(AREA, _MOVED.format(name), "measure its position again")
     stated = {(a, b): dist(positions[a], positions[b]) for a, b in sorted(_misfits(found, positions))}
     a, b = max(stated, key=lambda pair: abs(stated[pair] - found[pair][0]))
     what = f"{a} and {b} are {found[a, b][0]:.1f} m apart, but {stated[a, b]:.1f} m according to `beacons`"
     return problem(AREA, what, "check `ranging.scale`, measure the positions again, or set them to `null`")
 
 
-def _trilaterated(name: str, found: Distances, positions: Positions) -> Array | None:
-    """Return a beacon's position from its distances to three or more others, or None if they do not determine it."""
-    known = {(set(pair) - {name}).pop(): distance for pair, (distance, _) in found.items() if name in pair}
-    at, range_ = np.array([positions[other] for other in known]), np.array(list(known.values()))
-    if len(known) < 3:
+def _survey_again(log: Log, configuration: Configuration, name: str) -> Finding | None:
+    """Return the finding with a moved beacon's new entry, or None unless a survey contradicts only that beacon.
+
+    The beacon keeps its offset. Those of the others were not surveyed either, and the estimator learns them online.
+    """
+    try:
+        survey = survey_log(log, configuration)
+    except SurveyError:
         return None
-    # Subtracting the first of the equations |p − a|² = r² from the others makes them linear in p.
-    matrix = 2 * (at[1:] - at[0])
-    if np.linalg.svd(matrix, compute_uv=False)[-1] < _TOLERANCE_M:
-        return None  # The other beacons are collinear.
-    squares = np.sum(at**2, axis=1) - range_**2
-    return np.asarray(np.linalg.lstsq(matrix, squares[1:] - squares[0], rcond=None)[0])
+    if [other for other, each in survey.anchors.items() if each.is_contradicted] != [name]:
+        return None
+    x, y, _ = survey.anchors[name].position.tolist()
+    advice = f"measure its position again; the measurements put it at [{x:.1f}, {y:.1f}]"
+    if survey.anchors[name].horizontal_sigma > _TOLERANCE_M:
+        return problem(AREA, _MOVED.format(name), advice)
+    entry = survey.as_settings(configuration)["beacons"][name]
+    has_height = name in configuration.antennas or survey.anchors[name].height_sigma < _TOLERANCE_M / 2
+    return Finding(AREA, Level.PROBLEM, _MOVED.format(name), advice, {"beacons": {name: entry[: 2 + has_height]}})
 
 
 def _names(names: Sequence[str]) -> str:
