@@ -1,5 +1,6 @@
 """The steps on a floor that ``run``, ``demo``, ``plan`` and ``fleet`` share."""
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +20,12 @@ from dgorl.tools.plotting.floor import plot_floors
 from dgorl.tools.plotting.page.floor import encode_floor
 
 
-def prepare_floor(scenario: Scenario, errors: Console) -> Floor:
+def prepare_floor(scenario: Scenario, errors: Console, anchor_names: Sequence[str] = ()) -> Floor:
     """Return the floor on which robots steer as under Nav2, and print its warnings. Raises DgorlError."""
     with show_activity("planning", errors):
         floor = Floor(scenario, NAV2_PADDING_M)
+    if anchor_names:
+        floor.anchors = dict(zip(anchor_names, floor.anchors.values(), strict=True))
     for warning in floor.list_warnings():
         print_line(errors, warning)
     return floor

@@ -100,8 +100,10 @@ class FloorOptions(BuildingOptions):
     anchors: Anchors = 0
     """The number of anchors, which are planned for the robots' routes, or their positions as in "0.5,0.5 29,1".
 
-    The anchors.yaml of `dgorl plan` gives both their positions and their height.
+    The anchors.yaml of `dgorl plan` gives their names, their positions and their height.
     """
+    anchor_names: Annotated[str, arg(metavar="NAMES", help_behavior_hint="")] = ""
+    """The names of the anchors, as in "door hall". By default, they are a1, a2 and so on."""
     lidar: bool = False
     """Give r1 a lidar although there are anchors. Without anchors, it always has one."""
 

@@ -76,7 +76,7 @@ def parse[T](
     values of all omitted options, including the required ones. Raises LogError for a faulty file of anchors.
     """
     if command in _ANCHOR_COMMANDS:
-        arguments = _expand_anchor_file(arguments, counts_from_antennas=command != "radios")
+        arguments = _expand_anchor_file(arguments, command)
     captured = io.StringIO()
     # tyro echoes arguments unescaped, and a shell glob can turn a file name with control characters into one.
     is_printable = all(argument == printable(argument) for argument in arguments)
@@ -98,7 +98,7 @@ def parse[T](
             report(" ".join(_DECORATION.sub(" ", error).split()))
 
 
-def _expand_anchor_file(arguments: Sequence[str], *, counts_from_antennas: bool) -> list[str]:
+def _expand_anchor_file(arguments: Sequence[str], command: str) -> list[str]:
     """Replace ``--anchors FILE.yaml`` by the options that it stands for. They come first, so that the user's win."""
     for k, argument in enumerate(arguments):
         option, has_value, value = argument.partition("=")
@@ -107,7 +107,9 @@ def _expand_anchor_file(arguments: Sequence[str], *, counts_from_antennas: bool)
         if option == "--anchors" and name.lower().endswith((".yaml", ".yml")):
             from dgorl.cli.anchor_file import read_anchor_options  # It loads PyYAML and msgspec, which is slow.
 
-            options = read_anchor_options(Path(name), counts_from_antennas=counts_from_antennas)
+            options = read_anchor_options(
+                Path(name), counts_from_antennas=command != "radios", keeps_names=command == "demo"
+            )
             return [*options, *arguments[:k], *arguments[end:]]
     return list(arguments)
 

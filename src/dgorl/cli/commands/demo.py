@@ -12,6 +12,7 @@ from pathlib import Path
 
 from tyro.conf import OmitArgPrefixes
 
+from dgorl.cli.anchor_file import parse_anchor_names
 from dgorl.cli.commands.simulate import write_simulated
 from dgorl.cli.floor import prepare_floor
 from dgorl.cli.floor_options import FloorOptions
@@ -113,7 +114,8 @@ def main(options: Options) -> None:
 def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
     check_replaceable(out / "log", find_floor(str(scenario.floor)))
     errors = terminal(stderr=True)
-    floor = prepare_floor(scenario, errors)
+    names = parse_anchor_names(options.building.anchor_names, scenario.anchor_count, scenario.names)
+    floor = prepare_floor(scenario, errors, names)
     members = (*scenario.names, *floor.anchors)
     planned = planned_files(scenario.names, members, with_report=not options.no_report, has_map=True)
     check_output(out, RESULTS, planned=planned)

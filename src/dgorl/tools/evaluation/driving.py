@@ -38,6 +38,7 @@ class Driving:
 
     A stop counts as the distance that a robot could have driven meanwhile.
     """
+    anchor_names: Sequence[str] = ()
 
     def summarize(self) -> dict[str, Any]:
         """Return the entry ``driving`` of the summary's ``floor``."""
@@ -76,6 +77,7 @@ def score_driving(
         visited_share=floor.planner.measure_visited(np.vstack([truth[name][:, 1:3] for name in steered])),
         docks=floor.docks,
         anchors=np.array(list(floor.anchors.values()) if have_radios else []).reshape(-1, 2),
+        anchor_names=tuple(floor.anchors) if have_radios else (),
         restricted_shares=[(limited_m + missed_m) / (driven_m + missed_m or np.inf)],
     )
 

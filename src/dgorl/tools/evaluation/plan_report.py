@@ -8,6 +8,9 @@ from dgorl.tools.evaluation.floor_tables import Table, tabulate_anchors, tabulat
 from dgorl.tools.evaluation.plans import ANCHOR_COUNTS, MOST_STOPPED_SHARE, Cure, Plan, driving_of
 from dgorl.tools.evaluation.recommendation import CONFIDENCE, TOLERANCE
 
+COMMON_BOARD_ANCHORS = 8
+"""The most anchors that a tag with the firmware of Makerfabs' MaUWB measures."""
+
 
 def describe_plan(plan: Plan) -> Iterator[str]:
     """Yield the limits of the plan and what remains, and last the recommendation."""
@@ -19,7 +22,9 @@ def describe_plan(plan: Plan) -> Iterator[str]:
         yield "The comparison is close, so another seed may choose a neighboring setup. More --rounds may settle it."
     purchase = f"{plan.recommended_anchors} anchors" if plan.recommended_anchors else "no anchors, but one lidar"
     condition = "" if plan.doubt is None else ", if a longer plan confirms it"
-    yield f"Recommendation: buy {purchase}{condition}."
+    limit = f" A MaUWB tag serves only {COMMON_BOARD_ANCHORS} anchors, so you need other boards."
+    is_beyond = plan.recommended_anchors > COMMON_BOARD_ANCHORS
+    yield f"Recommendation: buy {purchase}{condition}.{limit if is_beyond else ''}"
 
 
 def tabulate_plan(plan: Plan) -> list[Table]:

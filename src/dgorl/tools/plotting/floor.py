@@ -172,8 +172,8 @@ def _draw_marks(axes: Axes, floor: FloorAssessment, anchors: Array) -> None:
         axes.plot(*anchors.T, BEACON_MARKER, ms=8, color="#009E73", mec="white", label="anchor")
     if floor.driving is None:
         return
-    for number, position in enumerate(anchors.tolist(), 1):
-        axes.annotate(f"a{number}", position, (6, -11), textcoords="offset points", size="small", bbox=_LABEL_BOX)
+    for name, position in zip(floor.driving.anchor_names, anchors.tolist(), strict=False):
+        axes.annotate(name, position, (6, -11), textcoords="offset points", size="small", bbox=_LABEL_BOX)
     for x, y, heading in floor.driving.docks.tolist():
         axes.plot(x, y, ls="", marker=arrowhead(heading), ms=11, color=DOCK_COLOR, mec="white", mew=0.6, label="dock")
     if touched := [(each.x, each.y) for each in floor.driving.contacts]:

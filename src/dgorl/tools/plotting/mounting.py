@@ -29,7 +29,7 @@ CLOSE_UP_M = 2.0
 CLOSE_UP_PIXELS = 200
 NOTE = (
     "x and y are in the map's frame. The next page shows where each anchor hangs on its wall.\n"
-    "Measure each mounted anchor and its height to about 5 cm, and correct its entry in anchors.yaml."
+    "Mount each anchor near its place. Then drive around once, and let dgorl survey find the exact positions."
 )
 CLOSE_UP_NOTE = (
     "The lines are 0.5 m apart, with the first page's axes. Walls are black, and unexplored space is gray.\n"
