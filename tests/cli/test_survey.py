@@ -85,8 +85,9 @@ def test_smoothing_warns_of_a_failed_survey_and_writes_no_beacons(tmp_path, caps
 
 
 @pytest.mark.long
-def test_a_calibration_says_that_unknown_beacons_hide_the_offset():
-    fits = fit_estimated(HALL.record())
+@pytest.mark.parametrize("robots", [1, 2])
+def test_a_calibration_says_that_unknown_beacons_hide_the_offset(robots):
+    fits = fit_estimated(replace(HALL, robots=robots).record())
     assert not [fit for fit in fits if fit.values.keys() & {"offset", "range_offset", "range_bias"}]
     assert any(INSEPARABLE in fit.notes for fit in fits)
 

@@ -15,7 +15,7 @@ from dgorl.estimator.sensors.height import HEIGHT_OFFSET
 from dgorl.estimator.sensors.models import MOTION_PARAMETERS, MOUNTING_PARAMETERS
 from dgorl.estimator.times import CHECKPOINT_INTERVAL
 from dgorl.logs.log import Log
-from dgorl.measurements import Displacement, Fix, Height, Odometry, RelativePose, YawRate
+from dgorl.measurements import Bearing, Displacement, Fix, Height, Odometry, RelativePose, YawRate
 from dgorl.replay import localize, replay
 from dgorl.sensing.kinds import BY_NAME, KINDS, robots_of
 from dgorl.tools.calibration.clear_ranges import replay_clear_links
@@ -31,7 +31,7 @@ from dgorl.tools.smoothing.smoother import Smoothed, Smoother
 MOUNTING = "sensor position and lag"
 """The title of the table with the lever arms and the lag."""
 INSEPARABLE = (
-    "The log cannot separate the range offset of a beacon from its unknown position, so those ranges give no offset. "
+    "The log cannot separate an offset of the ranges from the unknown positions of its beacons. "
     "`dgorl survey` writes both together."
 )
 
@@ -61,7 +61,7 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     calibration, scatter = _estimate(log, configuration) if log.robots else (None, {})
     if calibration is not None:
         calibration = with_clear_biases(calibration, replay_clear_links(log, configuration))
-    calibration, notes = _without_unknown_beacons(calibration, configuration) if calibration else (None, ())
+    calibration, notes = _without_inseparable_biases(calibration, log, configuration) if calibration else (None, ())
     rows = Counter(
         _section_and_robots(m) for m in log.measurements if not isinstance(m, Fix | Height | RelativePose | YawRate)
     )
@@ -75,18 +75,20 @@ def fit_estimated(log: Log) -> tuple[Fit, ...]:
     return (*team, *fit_devices(log, calibration, configuration, involved), *_individual_fits(calibration, rows))
 
 
-def _without_unknown_beacons(
-    calibration: TeamCalibration, configuration: Configuration
+def _without_inseparable_biases(
+    calibration: TeamCalibration, log: Log, configuration: Configuration
 ) -> tuple[TeamCalibration, tuple[str, ...]]:
-    """Return a calibration without the range biases of the beacons of unknown position, and a note if it had any.
+    """Return a calibration without its range biases, and a note, if only ranges place some beacon.
 
-    Such a beacon can move away or rise to make up for a bias, which the planar graph takes for information.
+    Such a beacon can move away or rise to make up for a bias. The planar graph takes that for information, and passes
+    the error on to the links between robots.
     """
     unknown = {name for name, position in configuration.beacons.items() if position is None}
+    unknown -= {m.target for m in log.measurements if isinstance(m, Bearing)}
     parameters, covariance = calibration.parameters, calibration.covariance
-    kept = [k for k, each in enumerate(parameters) if each.name != "range_bias" or unknown.isdisjoint(each.robots)]
-    if len(kept) == len(parameters):
+    if all(each.name != "range_bias" or unknown.isdisjoint(each.robots) for each in parameters):
         return calibration, ()
+    kept = [k for k, each in enumerate(parameters) if each.name != "range_bias"]
     covariance = None if covariance is None else covariance[kept][:, kept]
     return replace(calibration, parameters=tuple(parameters[k] for k in kept), covariance=covariance), (INSEPARABLE,)
 
