@@ -19,7 +19,7 @@ SOURCES = {
     "plaza": _CORA,
     "office/": "intel/WiFi-Location-Core-PE-and-Measurement-Database on GitHub",
     "imu/": "norlab-ulaval/BorealTC, dlaidig/broad and location-competition/indoor-location-competition-20 on GitHub",
-    "survey/": "the six public sources that benchmarks/RESULTS.md names under Surveys",
+    "survey/": "the five public sources that benchmarks/RESULTS.md names under Surveys",
     "murp": "mit-acl/murp-datasets on GitHub",
     "rssi/wsr_wifi.csv": "the dataset of Harvard's WSR Toolbox",
 }

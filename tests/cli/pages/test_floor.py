@@ -9,11 +9,12 @@ import pytest
 from scipy.spatial.distance import cdist, pdist
 
 from dgorl import DgorlError, Scenario
-from dgorl.cli.anchor_file import format_anchors
+from dgorl.cli.anchor_file import format_anchors, parse_anchor_names
 from dgorl.cli.commands import demo, plan, radios
 from dgorl.cli.commands import simulate as simulate_command
 from dgorl.cli.parsing import parse
 from dgorl.live.team_file import TeamFile
+from dgorl.logs import formats
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.replay import replay
 from dgorl.simulation.floors.floor import Floor
@@ -53,6 +54,23 @@ def test_the_anchors_of_a_plan_are_read_from_its_file(tmp_path: Path, arguments:
     simulated = parse(simulate_command.Options, "simulate", "", [*words, "--out", "log"]).scenario
     for options in (scenario_of(*words), simulated, parse(radios.Options, "radios", "", ["log", *words, "-o", "new"])):
         assert (options.anchors, options.anchor_height) == (((-1.5, 2.0), (3.0, -4.0)), height)
+
+
+@pytest.mark.long
+def test_the_demo_keeps_the_names_of_the_anchors(dgorl: Dgorl, tmp_path: Path) -> None:
+    (tmp_path / "anchors.yaml").write_text("beacons: {door: [1, 1], no: [29, 17], a7: [1, 17]}")
+    team = ["--floor", "office", "--robots", "2", "--minutes", "0.1", "--no-report"]
+    done = dgorl("demo", *team, "--anchors", tmp_path / "anchors.yaml", "--out", tmp_path / "out")
+    assert done.returncode == 0, done.stderr
+    assert formats.read(tmp_path / "out/log").settings().beacons == {"door": (1, 1), "no": (29, 17), "a7": (1, 17)}
+
+
+@pytest.mark.parametrize(
+    ("names", "error"), [("a", "1 name for 2"), ("a r1", "another radio"), ("a <b>", "not a valid")]
+)
+def test_wrong_names_of_anchors_are_refused(names: str, error: str) -> None:
+    with pytest.raises(DgorlError, match=error):
+        parse_anchor_names(names, 2, ["r1"])
 
 
 def test_simulated_anchors_hang_above_the_antennas_of_their_file(tmp_path: Path) -> None:

@@ -143,3 +143,9 @@ def test_a_drive_that_is_too_short_approves_no_setup(drive, doubt):
 def test_contacts_at_one_door_are_one_place():
     contacts = [{"x": x, "y": 5.0} for x in (3.0, 12.0, 12.4, 11.9)]
     assert group_contacts(contacts) == [(12.0, 5.0, 3), (3.0, 5.0, 1)]
+
+
+@pytest.mark.parametrize(("recommended", "is_warned"), [(1, False), (2, True)])
+def test_the_last_line_says_when_common_boards_serve_too_few_anchors(recommended, is_warned):
+    *_, last = describe_plan(plan_of(None, None, None, recommended=recommended))
+    assert ("MaUWB" in last) == is_warned

@@ -9,6 +9,7 @@ import dgorl
 from dgorl.cli.commands import inspect
 from dgorl.errors import LogError
 from dgorl.logs import formats
+from dgorl.logs.bags.options import BagOptions
 from dgorl.logs.log import Log
 from tests.support.bags.recorder import Recorded, message
 from tests.support.bags.team import NODE, NOOPLOOP, START, UWB, odometry, pose, record, spatial, types, write
@@ -86,6 +87,13 @@ def test_the_map_of_a_tag_can_be_written_with_its_ground_truth(tmp_path: Path) -
 def test_a_bag_of_a_tag_asks_for_its_anchors(tmp_path: Path, config: str, message: str) -> None:
     with pytest.raises(LogError, match=message):
         read(tmp_path, ranges("/uwb/bob/a#"), config)
+
+
+def test_a_survey_reads_a_tag_among_anchors_of_unknown_position(tmp_path: Path) -> None:
+    (tmp_path / "site.yaml").write_text("beacons: {a1: null, a2: null}")
+    bag = write(tmp_path / "bag", ranges("/uwb/bob/a#"))
+    log = formats.read(bag, bag=BagOptions(for_survey=True), config=tmp_path / "site.yaml")
+    assert links(log) == {("bob", "a1", 1): STEPS, ("bob", "a2", 2): STEPS}
 
 
 def test_a_robot_ranges_to_a_declared_tag(tmp_path: Path) -> None:
