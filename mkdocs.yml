@@ -111,6 +111,7 @@ nav:
       - reference/outputs.md
       - reference/events.md
       - reference/doctor.md
+      - reference/survey.md
       - reference/simulator.md
       - reference/limits.md
       - reference/compatibility.md
