@@ -34,7 +34,7 @@ def read_anchor_options(path: Path, *, counts_from_antennas: bool, keeps_names: 
     ``counts_from_antennas``, it is the difference from that of the file's default antenna. If it
     ``keeps_names``, it has an option for them.
     """
-    file = YamlFile(path)
+    file = YamlFile(path, is_lenient=True)
     beacons = file.data.get("beacons") if isinstance(file.data, dict) else None
     if not isinstance(beacons, dict) or not beacons:
         raise file.error("beacons", "this file lists no anchors; write them as in `beacons: {a1: [0.5, 3.0]}`")
