@@ -11,8 +11,8 @@ from tests.support.survey_hall import Hall
 from benchmarks.options import Options
 from benchmarks.tables import describe_seeds, number, table
 from dgorl.runtime.resources import peak_rss_mb
-from dgorl.tools.survey.result import SurveyError
-from dgorl.tools.survey.surveyor import survey_log
+from dgorl.tools.smoothing.survey.result import SurveyError
+from dgorl.tools.smoothing.survey.surveyor import survey_log
 
 CHI_SQUARE_95 = 5.991
 SHORT_S = 600.0

@@ -9,9 +9,9 @@ import dgorl
 from dgorl import Displacement, Fix, Range, se2
 from dgorl.findings import Level
 from dgorl.measurements import Start, known_at
-from dgorl.tools.survey.frame import Frame
-from dgorl.tools.survey.result import SurveyError
-from dgorl.tools.survey.surveyor import survey_log
+from dgorl.tools.smoothing.survey.frame import Frame
+from dgorl.tools.smoothing.survey.result import SurveyError
+from dgorl.tools.smoothing.survey.surveyor import survey_log
 from tests.support.recordings import recording
 from tests.support.survey_hall import Hall, line
 

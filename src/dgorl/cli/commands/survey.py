@@ -30,9 +30,9 @@ from dgorl.logs.time_span import crop, find_span
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.occupancy.setting import to_map
 from dgorl.tools.plotting.survey import plot_survey
-from dgorl.tools.survey.frame import Frame
-from dgorl.tools.survey.result import Survey
-from dgorl.tools.survey.surveyor import survey_log
+from dgorl.tools.smoothing.survey.frame import Frame
+from dgorl.tools.smoothing.survey.result import Survey
+from dgorl.tools.smoothing.survey.surveyor import survey_log
 
 FRAMES = {
     Frame.FIXES: "The frame is that of the fixes.",

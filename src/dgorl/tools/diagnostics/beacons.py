@@ -23,8 +23,8 @@ from dgorl.replay import replay
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import robots_of
 from dgorl.tools.evaluation.clear_links import ClearLinks
-from dgorl.tools.survey.result import SurveyError
-from dgorl.tools.survey.surveyor import survey_log
+from dgorl.tools.smoothing.survey.result import SurveyError
+from dgorl.tools.smoothing.survey.surveyor import survey_log
 
 AREA = "beacons"
 _SETTLING_S, _LONGEST_TRIAL_S = 60.0, 300.0

@@ -8,7 +8,7 @@ import numpy as np
 from dgorl.occupancy.grid import OccupancyMap
 from dgorl.tools.plotting.floor import MOST_PIXELS, draw_cells
 from dgorl.tools.plotting.style import BEACON_MARKER, GREY, ROBOTS, colors_of, picture
-from dgorl.tools.survey.result import Survey
+from dgorl.tools.smoothing.survey.result import Survey
 
 ELLIPSE_SIGMAS = sqrt(5.991)
 """An ellipse of this many σ holds 95 % of the errors."""

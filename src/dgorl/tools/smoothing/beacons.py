@@ -11,11 +11,11 @@ from dgorl.estimator.store.view import MeasurementView
 from dgorl.findings import Finding, Level, warning
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.graph import align
+from dgorl.tools.smoothing.survey.result import Survey, SurveyError
+from dgorl.tools.smoothing.survey.surveyor import survey
+from dgorl.tools.smoothing.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.verdict import AREA
 from dgorl.tools.smoothing.tuning import SMOOTHING
-from dgorl.tools.survey.result import Survey, SurveyError
-from dgorl.tools.survey.surveyor import survey
-from dgorl.tools.survey.tuning import SURVEY
-from dgorl.tools.survey.verdict import AREA
 
 
 class UnknownBeacons(NamedTuple):

@@ -19,7 +19,7 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import fix_sigma
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 Points = NDArray[np.complex128]
 Mask = NDArray[np.bool_]

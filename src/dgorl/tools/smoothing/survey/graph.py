@@ -15,7 +15,7 @@ from dgorl.estimator.optimization.problem import Indices, Loss, Problem, Relativ
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import body_pose
 from dgorl.se2 import Array
-from dgorl.tools.survey.model import (
+from dgorl.tools.smoothing.survey.model import (
     Prediction,
     State,
     estimate_noise,
@@ -24,8 +24,8 @@ from dgorl.tools.survey.model import (
     robust_cost,
     select_usable,
 )
-from dgorl.tools.survey.recording import WORLD_POSES, Recording, as_rows
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.recording import WORLD_POSES, Recording, as_rows
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 _ITERATIONS, _PATIENT_ITERATIONS, _TOLERANCE_M = 3, 20, 1e-3
 """The limits of the core's solver within one round."""

@@ -6,11 +6,11 @@ import numpy as np
 
 from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.se2 import Array
-from dgorl.tools.survey.graph import find_information
-from dgorl.tools.survey.model import Prediction, State, slow_sigmas
-from dgorl.tools.survey.placement import Optimum, find_ends
-from dgorl.tools.survey.recording import Recording, as_rows
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.graph import find_information
+from dgorl.tools.smoothing.survey.model import Prediction, State, slow_sigmas
+from dgorl.tools.smoothing.survey.placement import Optimum, find_ends
+from dgorl.tools.smoothing.survey.recording import Recording, as_rows
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 _USUAL_MISFIT = 1.6
 """Three quarters of the misfits of a clear link stay below this many σ of its slow error."""

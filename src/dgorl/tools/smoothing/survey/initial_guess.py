@@ -13,11 +13,20 @@ from dgorl.estimator.world.fixes.alignment import body_pose
 from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.graph import align
-from dgorl.tools.survey.graph import optimize, optimize_poses
-from dgorl.tools.survey.model import State, create_state, predict
-from dgorl.tools.survey.placement import Spheres, find_spheres, reflect
-from dgorl.tools.survey.recording import Mask, PlacedFix, Points, Recording, Track, are_apart, as_points, as_rows
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.graph import optimize, optimize_poses
+from dgorl.tools.smoothing.survey.model import State, create_state, predict
+from dgorl.tools.smoothing.survey.placement import Spheres, find_spheres, reflect
+from dgorl.tools.smoothing.survey.recording import (
+    Mask,
+    PlacedFix,
+    Points,
+    Recording,
+    Track,
+    are_apart,
+    as_points,
+    as_rows,
+)
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 _WINDOW = int(SURVEY.window_s * KEYFRAMES_PER_SECOND)
 _HEADINGS = 16

@@ -7,9 +7,9 @@ import numpy as np
 from dgorl.estimator.optimization.problem import Indices
 from dgorl.runtime.lazy_scipy import load_scipy
 from dgorl.se2 import Array
-from dgorl.tools.survey.model import Prediction, State, robust_cost, slow_sigmas
-from dgorl.tools.survey.recording import Points, Recording
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.model import Prediction, State, robust_cost, slow_sigmas
+from dgorl.tools.smoothing.survey.recording import Points, Recording
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 _SEARCH_RANGES, _GRID_POINTS, _GRID_LEVELS = 150, 21, 3
 """These bound the work of a search. Each level's grid is five times as fine as the one before."""

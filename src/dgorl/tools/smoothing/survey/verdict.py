@@ -10,12 +10,12 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.findings import Finding, note, warning
 from dgorl.io.text import counted
 from dgorl.se2 import Array
-from dgorl.tools.survey.frame import Contradictions, are_collinear, find_triangle, has_handedness, is_left
-from dgorl.tools.survey.model import Prediction, State
-from dgorl.tools.survey.placement import Optimum, find_ends
-from dgorl.tools.survey.recording import Recording
-from dgorl.tools.survey.result import Anchor, SurveyError
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.frame import Contradictions, are_collinear, find_triangle, has_handedness, is_left
+from dgorl.tools.smoothing.survey.model import Prediction, State
+from dgorl.tools.smoothing.survey.placement import Optimum, find_ends
+from dgorl.tools.smoothing.survey.recording import Recording
+from dgorl.tools.smoothing.survey.result import Anchor, SurveyError
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 AREA = "beacons"
 _MOST_NAMES = 8

@@ -9,9 +9,9 @@ import numpy as np
 from dgorl import se2
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.graph import align
-from dgorl.tools.survey.model import State
-from dgorl.tools.survey.recording import Mask, Points, Recording, as_points, as_rows
-from dgorl.tools.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.model import State
+from dgorl.tools.smoothing.survey.recording import Mask, Points, Recording, as_points, as_rows
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 _MOST_PAIRS = 500
 """This bounds the search for the entries that agree with each other."""

@@ -11,7 +11,7 @@ from dgorl.findings import Finding
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import configured_offset
-from dgorl.tools.survey.frame import Frame
+from dgorl.tools.smoothing.survey.frame import Frame
 
 
 class SurveyError(DgorlError):

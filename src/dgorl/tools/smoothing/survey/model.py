@@ -18,9 +18,9 @@ from dgorl.estimator.sensors.statistics import STATISTICS
 from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.se2 import Array
 from dgorl.sensing.kinds import DEFAULT_RANGE_SIGMA
+from dgorl.tools.smoothing.survey.recording import Mask, Points, Ranges, Recording, as_points
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 from dgorl.tools.smoothing.tuning import SMOOTHING
-from dgorl.tools.survey.recording import Mask, Points, Ranges, Recording, as_points
-from dgorl.tools.survey.tuning import SURVEY
 
 ODOMETRY_ERRORS = ("speed_scale", "turn_scale", "curvature", "yaw_rate_bias")
 HELD = 1e-4

@@ -13,17 +13,17 @@ from dgorl.logs.corrections import apply_corrections
 from dgorl.logs.log import Log
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.se2 import Array
+from dgorl.tools.smoothing.survey import verdict
+from dgorl.tools.smoothing.survey.frame import Frame, adopt_entries, choose_frame
+from dgorl.tools.smoothing.survey.graph import find_cost, optimize
+from dgorl.tools.smoothing.survey.initial_guess import find_initial_guesses
+from dgorl.tools.smoothing.survey.model import Prediction, State, add_slow_errors, create_state, predict, select_usable
+from dgorl.tools.smoothing.survey.placement import Optimum, find_ends, find_optima
+from dgorl.tools.smoothing.survey.recording import Recording, arrange
+from dgorl.tools.smoothing.survey.result import Anchor, Survey, SurveyError
+from dgorl.tools.smoothing.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.uncertainty import cover_rivals, find_covariances
 from dgorl.tools.smoothing.whole_log import accept_log
-from dgorl.tools.survey import verdict
-from dgorl.tools.survey.frame import Frame, adopt_entries, choose_frame
-from dgorl.tools.survey.graph import find_cost, optimize
-from dgorl.tools.survey.initial_guess import find_initial_guesses
-from dgorl.tools.survey.model import Prediction, State, add_slow_errors, create_state, predict, select_usable
-from dgorl.tools.survey.placement import Optimum, find_ends, find_optima
-from dgorl.tools.survey.recording import Recording, arrange
-from dgorl.tools.survey.result import Anchor, Survey, SurveyError
-from dgorl.tools.survey.tuning import SURVEY
-from dgorl.tools.survey.uncertainty import cover_rivals, find_covariances
 
 
 def survey_log(log: Log, configuration: Configuration, *, is_mirrored: bool = False) -> Survey:
