@@ -140,6 +140,14 @@ def test_entries_of_another_shape_define_no_frame(factors):
         survey_of(replace(HALL, has_fixes=False), {"beacons": entries})
 
 
+def test_rough_entries_choose_the_frame_without_bending_the_survey():
+    misses = [(1.0, -0.8), (-0.7, 1.0), (0.0, -0.5), (0.0, -0.2), (0.8, -1.0), (0.0, 0.5)]
+    entries = {name: (at[:2] + miss).tolist() for (name, at), miss in zip(WALK.places.items(), misses, strict=True)}
+    rough, free = (survey_of(WALK, WALK.heights | each) for each in ({"beacons": entries}, {}))
+    assert errors_of(WALK, rough).max() < 1.5
+    assert rms(errors_of(WALK, rough, aligns=True)) < rms(errors_of(WALK, free, aligns=True)) + 0.1
+
+
 def test_a_stated_height_that_is_far_off_is_named():
     survey = survey_of(HALL, HALL.entries(a2=[*HALL.places["a2"][:2].tolist(), 7.0]))
     [what] = warnings_of(survey)

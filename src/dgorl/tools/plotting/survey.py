@@ -31,15 +31,14 @@ def plot_survey(survey: Survey, site_map: OccupancyMap | None, path: Path) -> No
             outline = center[:, None] + np.linalg.cholesky(anchor.covariance[:2, :2]) @ circle
             axes.plot(*outline, color=color, lw=0.9)
             axes.plot(*center, BEACON_MARKER, color=color, ms=3)
-            label = f"{name}, {anchor.position[2]:.1f} m high"
             axes.annotate(
-                label,
+                name,
                 outline[:, outline[1].argmax()],
                 (0, 3),
                 textcoords="offset points",
                 ha="center",
                 color=color,
-                size=8,
+                size=9,
                 parse_math=False,
             )
         axes.margins(0.1)
@@ -49,6 +48,7 @@ def plot_survey(survey: Survey, site_map: OccupancyMap | None, path: Path) -> No
             cells = site_map.cells(factor)
             draw_cells(axes, site_map, cells, np.zeros_like(cells), factor)
             axes.set(**limits)
+            axes.grid(visible=False)
         axes.set(aspect="equal", xlabel="x [m]", ylabel="y [m]", title="Surveyed anchors")
         if 0 < len(lines) <= len(ROBOTS):
             figure.legend(list(lines.values()), list(lines), loc="upper right", ncols=4)

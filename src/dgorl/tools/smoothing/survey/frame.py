@@ -113,7 +113,11 @@ def adopt_entries(recording: Recording, state: State, covariances: Array) -> Con
     raised = state.is_placed & (np.abs(state.heights - recording.stated_heights) > _find_limits(covariances[:, 2, 2]))
     agrees = state.is_placed & np.isfinite(recording.stated_positions) & ~moved
     if agrees.any():
-        unexplained = np.mean(shifts[agrees] ** 2) - np.mean(covariances[agrees, :2, :2].diagonal(axis1=1, axis2=2))
+        is_stated = state.is_placed & np.isfinite(recording.stated_positions)
+        nearest = np.nanmin(np.abs(state.positions[is_stated, None] - recording.stated_positions), axis=1)
+        # Rough entries that agree by chance would look exact, so the contradicted ones count too, unless swapped.
+        scatter = max(np.mean(shifts[agrees] ** 2), np.median(nearest**2) / 2)
+        unexplained = scatter - np.mean(covariances[agrees, :2, :2].diagonal(axis1=1, axis2=2))
         indices = layout.coordinates[agrees, :2]
         state.mean[indices] = as_rows(recording.stated_positions[agrees])
         state.sigma[indices] = np.sqrt(max(unexplained, SURVEY.tape_m**2))

@@ -81,8 +81,8 @@ class State:
 
     def place(self, anchors: Indices | Mask | int, positions: Points | complex) -> None:
         """Put some anchors at these positions."""
-        self.values[self.layout.x[anchors]] = np.real(positions)
-        self.values[self.layout.y[anchors]] = np.imag(positions)
+        self.values[self.layout.x[anchors]] = positions.real
+        self.values[self.layout.y[anchors]] = positions.imag
         self.is_placed[anchors] = True
 
     def copy(self) -> State:
@@ -247,7 +247,8 @@ def slow_sigmas(recording: Recording, state: State, ranges: Ranges) -> Array:
 
 def _number_cells(anchors: Indices, places: Array) -> Indices:
     columns = np.column_stack([anchors, np.floor(places) - np.floor(places).min(axis=0)]).astype(np.int64)
-    return np.unique(np.ravel_multi_index(tuple(columns.T), tuple(columns.max(axis=0) + 1)), return_inverse=True)[1]
+    codes = np.ravel_multi_index(tuple(columns.T), tuple(columns.max(axis=0) + 1))
+    return np.asarray(np.unique(codes, return_inverse=True)[1])
 
 
 def _noise_groups(recording: Recording, ranges: Ranges) -> Indices:

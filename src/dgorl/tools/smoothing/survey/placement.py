@@ -23,10 +23,13 @@ class Spheres(NamedTuple):
     rises: Array
     radii: Array
 
+    def take(self, rows: Indices) -> Spheres:
+        """Return some of the ranges."""
+        return Spheres(self.centers[rows], self.rises[rows], self.radii[rows])
+
     def thin(self) -> Spheres:
         """Return enough of the ranges for a search."""
-        stride = len(self.radii) // _SEARCH_RANGES + 1
-        return Spheres(self.centers[::stride], self.rises[::stride], self.radii[::stride])
+        return self.take(np.arange(0, len(self.radii), len(self.radii) // _SEARCH_RANGES + 1))
 
     def cost(self, points: Points, sigma: float) -> Array:
         """Return the mean cost (P,) in nats of a range at each of some points (P,)."""
@@ -82,7 +85,7 @@ def find_optima(recording: Recording, state: State, seen: Prediction, anchor: in
     order = np.lexsort((seen.error[rows], cells))
     _, first, counts = np.unique(cells[order], return_index=True, return_counts=True)
     chosen = order[first + counts // 3]  # A rather short range is the least likely to be blocked.
-    centers, rises, radii = (column[chosen] for column in find_spheres(seen, anchor))
+    centers, rises, radii = find_spheres(seen, anchor).take(chosen)
     index, offset = state.layout.coordinates[anchor], state.values[state.layout.offset[anchor]]
     x, y, z = state.values[index]
     sigmas = 1.5 * slow_sigmas(recording, state, seen.ranges.take(rows[chosen]))  # This includes the white noise.

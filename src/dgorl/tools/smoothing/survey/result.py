@@ -74,7 +74,7 @@ class Survey:
                 place = [x, y, z - configured_offset(configuration, name)][: 3 if is_plain else 2]
                 beacons[name] = [round(value, 3) + 0.0 for value in place]
             else:
-                beacons[name] = stated and [*stated, *(list(antennas)[2:] if is_plain else ())]  # type: ignore[list-item]
+                beacons[name] = stated and [*stated, *(list(antennas)[2:] if is_plain else ())]
         devices = {name: {"range_offset": round(each.range_offset, 3) + 0.0} for name, each in self.anchors.items()}
         return {"beacons": beacons, "devices": devices}
 
