@@ -159,7 +159,7 @@ def test_a_straight_drive_is_refused_until_rough_entries_choose_the_sides():
     with pytest.raises(SurveyError, match=r"hall: .*on which side of the path a1.*rough position"):
         survey_of(hall, hall.heights)
     rough = {name: (at + [0.8, -0.8, 0.0]).tolist() for name, at in hall.places.items()}  # noqa: RUF005
-    assert errors_of(hall, survey_of(hall, {"beacons": rough})).max() < 1.2
+    assert errors_of(hall, survey_of(hall, {"beacons": rough})).max() < 0.7
 
 
 def test_a_parked_robot_is_refused():

@@ -99,31 +99,36 @@ def are_collinear(points: Points) -> bool:
     return bool(np.ptp(across) < SURVEY.rival_distance_m)
 
 
-def adopt_entries(recording: Recording, state: State, covariances: Array) -> Contradictions:
-    """Turn the user's entries into priors, except those that the survey contradicts.
+def adopt_heights(recording: Recording, state: State, covariances: Array) -> Mask:
+    """Turn the stated heights into priors, and return which of them (A,) the survey contradicts instead."""
+    heights, limits = state.layout.coordinates[:, 2], _find_limits(covariances[:, 2, 2])
+    raised = state.is_placed & (np.abs(state.heights - recording.stated_heights) > limits)
+    state.sigma[heights[np.isfinite(recording.stated_heights) & ~raised]] = SURVEY.tape_m
+    state.mean[heights[raised]] = state.heights[raised]
+    return np.asarray(raised)
+
+
+def adopt_positions(recording: Recording, state: State, covariances: Array) -> Mask:
+    """Turn the stated positions into priors, and return which of them (A,) the survey contradicts instead.
 
     Planned positions are rougher than measured ones, so their σ is the scatter that the survey cannot explain.
     """
-    layout, heights = state.layout, state.layout.coordinates[:, 2]
+    is_stated = state.is_placed & np.isfinite(recording.stated_positions)
     shifts = np.nan_to_num(as_rows(state.positions - recording.stated_positions))
     planar = covariances[:, :2, :2] + SURVEY.tape_m**2 * np.eye(2)
     squares = np.einsum("ai,aij,aj->a", shifts, np.linalg.inv(planar), shifts)
     is_far = np.hypot(*shifts.T) > SURVEY.least_contradiction_m
-    moved = state.is_placed & is_far & (squares > SURVEY.contradiction_sigmas**2)
-    raised = state.is_placed & (np.abs(state.heights - recording.stated_heights) > _find_limits(covariances[:, 2, 2]))
-    agrees = state.is_placed & np.isfinite(recording.stated_positions) & ~moved
-    if agrees.any():
-        is_stated = state.is_placed & np.isfinite(recording.stated_positions)
+    moved = is_stated & is_far & (squares > SURVEY.contradiction_sigmas**2)
+    if (agrees := is_stated & ~moved).any():
         nearest = np.nanmin(np.abs(state.positions[is_stated, None] - recording.stated_positions), axis=1)
+        variances = covariances[:, :2, :2].diagonal(axis1=1, axis2=2).mean(axis=1)
         # Rough entries that agree by chance would look exact, so the contradicted ones count too, unless swapped.
-        scatter = max(np.mean(shifts[agrees] ** 2), np.median(nearest**2) / 2)
-        unexplained = scatter - np.mean(covariances[agrees, :2, :2].diagonal(axis1=1, axis2=2))
-        indices = layout.coordinates[agrees, :2]
+        of_all = np.median(nearest**2 / 2 - variances[is_stated])
+        unexplained = max(np.mean(shifts[agrees] ** 2) - np.mean(variances[agrees]), of_all)
+        indices = state.layout.coordinates[agrees, :2]
         state.mean[indices] = as_rows(recording.stated_positions[agrees])
         state.sigma[indices] = np.sqrt(max(unexplained, SURVEY.tape_m**2))
-    state.sigma[heights[np.isfinite(recording.stated_heights) & ~raised]] = SURVEY.tape_m
-    state.mean[heights[raised]] = state.heights[raised]
-    return Contradictions(moved, raised)
+    return np.asarray(moved)
 
 
 def _find_limits(variances: Array) -> Array:

@@ -14,7 +14,7 @@ from dgorl.logs.log import Log
 from dgorl.runtime.blas import one_blas_thread
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.survey import verdict
-from dgorl.tools.smoothing.survey.frame import Frame, adopt_entries, choose_frame
+from dgorl.tools.smoothing.survey.frame import Contradictions, Frame, adopt_heights, adopt_positions, choose_frame
 from dgorl.tools.smoothing.survey.graph import find_cost, optimize
 from dgorl.tools.smoothing.survey.initial_guess import find_initial_guesses
 from dgorl.tools.smoothing.survey.model import Prediction, State, add_slow_errors, create_state, predict, select_usable
@@ -61,18 +61,9 @@ def _survey(recording: Recording, *, is_mirrored: bool) -> Survey:
         optimize(recording, state)
     seen = _predict_all(recording, state)
     verdict.check_fit(recording, seen)
-    covariances = find_covariances(recording, state, seen)
-    frame = choose_frame(recording, state, covariances, is_mirrored=is_mirrored)
-    covariances = find_covariances(recording, state, _predict_all(recording, state))
-    if frame is Frame.ENTRIES:
-        verdict.check_entries(recording, state)
-    contradictions = adopt_entries(recording, state, covariances)
-    if np.isfinite(recording.stated_positions).any() or np.isfinite(recording.stated_heights).any():
-        optimize(recording, state)
-        if frame is not Frame.ENTRIES:  # Nothing has held it meanwhile.
-            choose_frame(recording, state, covariances, is_mirrored=is_mirrored)
-        covariances = find_covariances(recording, state, _predict_all(recording, state))
+    frame, contradictions = _apply_entries(recording, state, is_mirrored=is_mirrored)
     seen = _predict_all(recording, state)
+    covariances = find_covariances(recording, state, seen)
     optima = _find_all_optima(recording, state, seen)
     doubts = verdict.check_sides(recording, optima, covariances)
     anchors = {
@@ -89,6 +80,30 @@ def _survey(recording: Recording, *, is_mirrored: bool) -> Survey:
     verdict.check_precision(recording, seen, anchors)
     findings = (*doubts, *verdict.list_doubts(recording, state, anchors, contradictions))
     return Survey(anchors, frame, _list_paths(recording, state), verdict.find_misfit_share(seen), findings)
+
+
+def _apply_entries(recording: Recording, state: State, *, is_mirrored: bool) -> tuple[Frame, Contradictions]:
+    """Move a survey into its frame, and refine it with the entries that it does not contradict.
+
+    The heights come first, because an uncertain height can hide a wrong position.
+    """
+
+    def assess() -> Array:
+        return find_covariances(recording, state, _predict_all(recording, state))
+
+    raised = moved = np.zeros(recording.anchors, bool)
+    if np.isfinite(recording.stated_heights).any():
+        raised = adopt_heights(recording, state, assess())
+        optimize(recording, state)
+        if _adopt_better_optima(recording, state):
+            optimize(recording, state)
+    frame = choose_frame(recording, state, assess(), is_mirrored=is_mirrored)
+    if frame is Frame.ENTRIES:
+        verdict.check_entries(recording, state)
+    if frame in (Frame.FIXES, Frame.ENTRIES) and np.isfinite(recording.stated_positions).any():
+        moved = adopt_positions(recording, state, assess())
+        optimize(recording, state)
+    return frame, Contradictions(moved, raised)
 
 
 def _predict_all(recording: Recording, state: State) -> Prediction:
