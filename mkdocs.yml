@@ -113,6 +113,7 @@ nav:
       - reference/outputs.md
       - reference/events.md
       - reference/doctor.md
+      - reference/survey.md
       - reference/simulator.md
       - reference/limits.md
       - reference/compatibility.md
