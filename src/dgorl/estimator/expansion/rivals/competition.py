@@ -1,6 +1,7 @@
 """Lets the rivals compete with the present explanation of a solution's ranges, and with each other."""
 
 from collections.abc import Callable, Sequence
+from itertools import combinations
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -35,8 +36,8 @@ def weigh_rivals(step: Step, solution: Component, bodies: Sequence[Group]) -> We
     """Weigh the rivals by the data of a solution, whose ``bodies`` may be placed otherwise. None means no evidence."""
     is_multipath = find_coarseness(step.view, step.now) >= STATISTICS.sensors.coarseness_of_multipath
     offsets = _attempt(lambda: fit_offsets(step, solution, bodies)) if may_be_wide(step.view) else []
-    # Each robot on the ground costs a search, so they are tried only if the ranges need some rival.
-    tries_ground = any(_wins(each, is_multipath=is_multipath) for each in offsets)
+    # Each robot on the ground costs a search, so they are tried only if the ranges are too long.
+    tries_ground = any(_wins(each, is_multipath=is_multipath) for each in offsets if _lengthens(each))
     levels = _attempt(lambda: fit_levels(step, solution, bodies, tries_ground=tries_ground))
     if winners := [each for each in (*offsets, *levels) if _wins(each, is_multipath=is_multipath)]:
         return Weighing(max(winners, key=attrgetter("log_odds")), wins=True)
@@ -47,6 +48,11 @@ def _wins(fit: Fit, *, is_multipath: bool) -> bool:
     rival = fit.rival
     is_mimicked = (is_multipath and not rival.survives_multipath) or (rival.must_be_clear and not fit.is_clear)
     return fit.log_odds >= 0.0 and fit.change_m >= rival.least_change_m and not is_mimicked
+
+
+def _lengthens(fit: Fit) -> bool:
+    """Return whether some offsets shorten no link by much, as no level does."""
+    return bool(fit.offsets.in_all(list(combinations(fit.variances, 2))).min() > -fit.rival.least_change_m)
 
 
 def _attempt(fit: Callable[[], list[Fit]]) -> list[Fit]:

@@ -55,7 +55,8 @@ def fit_levels(step: Step, solution: Component, bodies: Sequence[Group], *, trie
     found = {**levels, **best.offsets}
     other = {name: found[name] for name in sorted(best.wide)}
     change = max(abs(best.offsets[name] - start[name]) for name in start)
-    gain = present.cost - best.cost + rival.cost_nats  # These costs include that of each wide level.
+    # These costs include that of each wide level. One that only changes must pay again, or it could flip forever.
+    gain = present.cost - best.cost + (FLYING_LEVEL.cost_nats if best.wide - present.wide else 0.0)
     return [Fit(rival, step.view.sensors.wide_offsets, other, change, gain, present.cost, {})]
 
 

@@ -38,8 +38,11 @@ LINK_OFFSETS = RADIO_OFFSETS._replace(cost_nats=10.0)
 """Each link has its own offset, as in single-sided ranging."""
 FLYING_LEVEL = Rival(Veto.OTHER_LEVELS, 6.0, 3.5, 2 * USUAL_SIGMA_M, survives_multipath=True)
 """A drone has started from a roof."""
-GROUND_LEVEL = Rival(Veto.OTHER_LEVELS, 6.0, 3.5, USUAL_SIGMA_M, must_be_clear=True)
-"""A robot without heights drives on a mezzanine. Obstacles lengthen its ranges too, but leave much of the misfit."""
+GROUND_LEVEL = Rival(Veto.OTHER_LEVELS, 6.0, 8.0, USUAL_SIGMA_M, must_be_clear=True)
+"""A robot without heights drives on a mezzanine, which is rarer than a radio without calibration.
+
+Obstacles lengthen its ranges too, but leave much of the misfit.
+"""
 
 
 class Fit(NamedTuple):
