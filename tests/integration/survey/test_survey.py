@@ -148,6 +148,20 @@ def test_rough_entries_choose_the_frame_without_bending_the_survey():
     assert rms(errors_of(WALK, rough, aligns=True)) < rms(errors_of(WALK, free, aligns=True)) + 0.1
 
 
+@pytest.mark.parametrize("names", [("a1", "a4"), ("a1", "a3", "a4"), tuple(HALL.places)], ids=["two", "three", "all"])
+def test_one_wrong_entry_is_reported_and_does_not_stretch_the_survey(names):
+    hall = replace(HALL, has_fixes=False)
+    entries = {name: hall.places[name][:2] for name in names}
+    away = entries["a4"] - entries["a1"]
+    entries["a4"] = entries["a4"] + 0.8 * away / np.linalg.norm(away)
+    free, survey = (survey_of(hall, each) for each in ({}, {"beacons": {k: at.tolist() for k, at in entries.items()}}))
+    assert any("a4" in what and ("apart" in what or "from its entry" in what) for what in warnings_of(survey))
+    assert rms(errors_of(hall, survey, aligns=True)) < rms(errors_of(hall, free, aligns=True)) + 0.05
+    for name, anchor in survey.anchors.items():
+        error = (anchor.position - hall.places[name])[:2]
+        assert error @ np.linalg.solve(anchor.covariance[:2, :2], error) < 13.8  # 99.9 %
+
+
 def test_a_stated_height_that_is_far_off_is_named():
     survey = survey_of(HALL, HALL.entries(a2=[*HALL.places["a2"][:2].tolist(), 7.0]))
     [what] = warnings_of(survey)

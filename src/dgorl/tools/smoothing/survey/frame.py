@@ -12,6 +12,7 @@ from dgorl.tools.smoothing.graph import align
 from dgorl.tools.smoothing.survey.model import State
 from dgorl.tools.smoothing.survey.recording import Mask, Points, Recording, as_points, as_rows
 from dgorl.tools.smoothing.survey.tuning import SURVEY
+from dgorl.tools.smoothing.survey.uncertainty import split_covariance
 
 _MOST_PAIRS = 500
 """This bounds the search for the entries that agree with each other."""
@@ -108,11 +109,15 @@ def adopt_heights(recording: Recording, state: State, covariances: Array) -> Mas
     return np.asarray(raised)
 
 
-def adopt_positions(recording: Recording, state: State, covariances: Array) -> Mask:
+def adopt_positions(recording: Recording, state: State, joint: Array) -> Mask:
     """Turn the stated positions into priors, and return which of them (A,) the survey contradicts instead.
 
-    Planned positions are rougher than measured ones, so their σ is the scatter that the survey cannot explain.
+    Planned positions are rougher than measured ones, so their σ is the scatter that the survey cannot explain. Without
+    fixes, one wrong entry could stretch the whole layout, so each σ also covers the error that its entry would then
+    have. Only enough entries can clear each other of that suspicion, so a few fix the frame but hardly the scale.
+    ``joint`` (A, 3, A, 3) is the covariance of the survey.
     """
+    covariances = split_covariance(joint)
     is_stated = state.is_placed & np.isfinite(recording.stated_positions)
     shifts = np.nan_to_num(as_rows(state.positions - recording.stated_positions))
     planar = covariances[:, :2, :2] + SURVEY.tape_m**2 * np.eye(2)
@@ -128,7 +133,33 @@ def adopt_positions(recording: Recording, state: State, covariances: Array) -> M
         indices = state.layout.coordinates[agrees, :2]
         state.mean[indices] = as_rows(recording.stated_positions[agrees])
         state.sigma[indices] = np.sqrt(max(unexplained, SURVEY.tape_m**2))
+        if not recording.fixes and agrees.sum() >= 2:
+            own = joint[np.ix_(agrees, [0, 1], agrees, [0, 1])].reshape(indices.size, indices.size)
+            scatter = np.diag(state.sigma[indices].ravel() ** 2)
+            errors, chances = _estimate_blunders(state.positions[agrees], shifts[agrees], own + scatter)
+            if agrees.sum() >= SURVEY.least_checked_entries:
+                errors *= np.sqrt(chances)
+            state.sigma[indices] = np.hypot(state.sigma[indices], errors[:, None])
     return np.asarray(moved)
+
+
+def _estimate_blunders(found: Points, shifts: Array, covariance: Array) -> tuple[Array, Array]:
+    """Return each entry's error (E,) in meters if it is the only wrong one, and the probability (E,) of that.
+
+    The ``shifts`` (E, 2) from the entries to the ``found`` anchors have this ``covariance`` (2E, 2E) if all entries are
+    right. A rigid motion explains them at no cost, so two entries that disagree share the suspicion equally.
+    """
+    count, ones = len(found), np.ones_like(found)
+    motions = as_rows(np.array([ones, 1j * ones, 1j * (found - found.mean())])).reshape(3, -1)
+    information = np.linalg.inv(covariance + SURVEY.free_m**2 * motions.T @ motions)
+    pulls = (information @ shifts.ravel()).reshape(count, 2)
+    own = information.reshape(count, 2, count, 2)[np.arange(count), :, np.arange(count)]
+    posteriors = own + np.eye(2) / SURVEY.blunder_m**2
+    errors = np.linalg.solve(posteriors, pulls[..., None])[..., 0]
+    evidence = 0.5 * (np.sum(pulls * errors, axis=1) - np.linalg.slogdet(SURVEY.blunder_m**2 * posteriors)[1])
+    log_odds = evidence + np.log(SURVEY.blunder_share / (1.0 - SURVEY.blunder_share))
+    probabilities = np.exp(log_odds - np.logaddexp.reduce(np.append(log_odds, 0.0)))
+    return np.hypot(*errors.T), probabilities
 
 
 def _find_limits(variances: Array) -> Array:

@@ -22,7 +22,7 @@ from dgorl.tools.smoothing.survey.placement import Optimum, find_ends, find_opti
 from dgorl.tools.smoothing.survey.recording import Recording, arrange
 from dgorl.tools.smoothing.survey.result import Anchor, Survey, SurveyError
 from dgorl.tools.smoothing.survey.tuning import SURVEY
-from dgorl.tools.smoothing.survey.uncertainty import cover_rivals, find_covariances
+from dgorl.tools.smoothing.survey.uncertainty import cover_rivals, find_covariances, find_joint_covariance
 from dgorl.tools.smoothing.whole_log import accept_log
 
 
@@ -101,7 +101,8 @@ def _apply_entries(recording: Recording, state: State, *, is_mirrored: bool) -> 
     if frame is Frame.ENTRIES:
         verdict.check_entries(recording, state)
     if frame in (Frame.FIXES, Frame.ENTRIES) and np.isfinite(recording.stated_positions).any():
-        moved = adopt_positions(recording, state, assess())
+        joint = find_joint_covariance(recording, state, _predict_all(recording, state))
+        moved = adopt_positions(recording, state, joint)
         optimize(recording, state)
     return frame, Contradictions(moved, raised)
 

@@ -43,6 +43,9 @@ class SurveyTuning:
     """Damps each round's change of a height, on which the ranges depend far from linearly."""
     tape_m: float = 0.05
     """The least error of a position or a height that the user states."""
+    blunder_share: float = 0.1
+    blunder_m: float = 1.0
+    """The share of stated positions with a gross error, such as a misread tape or a changed mount, and that error."""
     free_m: float = 30.0
     """The weak prior at the current value that keeps an unconstrained position determined."""
 
@@ -101,6 +104,8 @@ class SurveyTuning:
     contradiction_sigmas: float = 3.5
     least_contradiction_m: float = 0.3
     """An entry is contradicted if it differs from the survey by more than both."""
+    least_checked_entries: int = 4
+    """Fewer entries cannot outvote a wrong one, because a turn about one neighbor hides its error from that one."""
 
 
 SURVEY = SurveyTuning()

@@ -18,6 +18,16 @@ _USUAL_MISFIT = 1.6
 
 def find_covariances(recording: Recording, state: State, seen: Prediction) -> Array:
     """Return the covariance (A, 3, 3) of each anchor. Unless something ties it to a frame, it is that of the shape."""
+    return split_covariance(find_joint_covariance(recording, state, seen))
+
+
+def split_covariance(joint: Array) -> Array:
+    """Return the covariance (A, 3, 3) of each anchor from the joint one (A, 3, A, 3)."""
+    return joint[np.arange(len(joint)), :, np.arange(len(joint))]
+
+
+def find_joint_covariance(recording: Recording, state: State, seen: Prediction) -> Array:
+    """Return the covariance (A, 3, A, 3) of all anchors together."""
     layout, count = state.layout, recording.anchors
     joint = np.linalg.inv(find_information(recording, state))
     coordinates = layout.coordinates.ravel()
@@ -34,9 +44,9 @@ def find_covariances(recording: Recording, state: State, seen: Prediction) -> Ar
     offsets[:, [layout.shared[0], *layout.offset[count : count + 1]]] = 1.0
     shifts = shape @ (joint @ offsets.T @ np.linalg.inv(offsets @ joint @ offsets.T))[coordinates]
     covariance += shifts @ (SURVEY.pattern_offset_m**2 * (1.0 + np.eye(count)) + np.diag(biases**2)) @ shifts.T
-    blocks = covariance.reshape(count, 3, count, 3)[np.arange(count), :, np.arange(count)]
-    blocks[:, :2, :2] += _find_frame_covariance(recording)
-    return np.asarray((blocks + blocks.swapaxes(1, 2)) / 2 + SURVEY.pattern_m**2 * np.eye(3))
+    covariance += np.kron(np.ones((count, count)), np.pad(_find_frame_covariance(recording), (0, 1)))
+    covariance += SURVEY.pattern_m**2 * np.eye(3 * count)
+    return np.asarray((covariance + covariance.T) / 2).reshape(count, 3, count, 3)
 
 
 def cover_rivals(optima: Sequence[Optimum]) -> Array:

@@ -131,6 +131,7 @@ def list_doubts(
 ) -> Iterator[Finding]:
     """Yield what the user should check about a survey that has not failed."""
     yield from _report_entries(recording, state, contradictions)
+    yield from _report_distances(recording, state, contradictions)
     yield from _report_mirror_image(recording, state, contradictions)
     if missing := [name for name in recording.configuration.beacons if name not in anchors]:
         what = f"the log has too few usable ranges to survey {_list(missing)}"
@@ -172,6 +173,19 @@ def _report_entries(recording: Recording, state: State, contradictions: Contradi
         entry = recording.stated_heights[anchor]
         what = f"the anchor {names[anchor]} has a height of {state.heights[anchor]:.1f} m, and not {entry:g} m"
         yield warning(AREA, what, "the survey replaces it; check the heights of the moving radios under `antennas`")
+
+
+def _report_distances(recording: Recording, state: State, contradictions: Contradictions) -> Iterator[Finding]:
+    """Yield a warning if two entries that define the frame miss their distance, although neither is contradicted."""
+    kept = np.flatnonzero(state.is_placed & np.isfinite(recording.stated_positions) & ~contradictions.positions)
+    if recording.fixes or len(kept) < 2:
+        return
+    found, stated = (np.abs(each[kept, None] - each[kept]) for each in (state.positions, recording.stated_positions))
+    pair = np.unravel_index(np.abs(found - stated).argmax(), found.shape)
+    if abs(found[pair] - stated[pair]) > SURVEY.least_contradiction_m:
+        names = _list(recording.names[kept[k]] for k in pair)
+        what = f"the anchors {names} are {found[pair]:.1f} m apart, but their entries are {stated[pair]:.1f} m apart"
+        yield warning(AREA, what, "the entries define the frame, so a wrong one shifts it; measure both again")
 
 
 def _report_mirror_image(recording: Recording, state: State, contradictions: Contradictions) -> Iterator[Finding]:
