@@ -40,6 +40,20 @@ def test_the_survey_writes_settings_a_picture_and_covariances(tmp_path, capsys):
     assert "Warning" not in capsys.readouterr().out
 
 
+def test_a_repeated_survey_does_not_take_its_guessed_heights_for_measurements(tmp_path, capsys):
+    log, out = write(HALL, tmp_path), tmp_path / "anchors.yaml"
+    (tmp_path / "own.yaml").write_text(f"antennas: {{a1: [0, 0, {HALL.places['a1'][2]}]}}")
+    sigmas = []
+    for config in (tmp_path / "own.yaml", out):
+        assert main(["survey", log, "--config", str(config), "--out", str(out), "--json"]) == 0
+        report = json.loads(capsys.readouterr().out)
+        sigmas.append([np.sqrt(each["covariance"][2][2]) for each in report["anchors"].values()])
+        assert any("hardly shows the height of a2" in each["what"] for each in report["findings"])
+        assert "height_offset_sigma" not in yaml.safe_load(out.read_text())["devices"]["a1"]
+    assert sigmas[1] == pytest.approx(sigmas[0], rel=0.3)
+    assert "remove its `height_offset_sigma`" in out.read_text()
+
+
 @pytest.mark.parametrize(
     "hall", [replace(HALL, has_odometry=False), replace(HALL, robots=0, anchors_range=True)], ids=["walk", "mesh"]
 )

@@ -19,6 +19,7 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import fix_sigma
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
+from dgorl.sensing.height_offsets import stated_sigma
 from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 Points = NDArray[np.complex128]
@@ -122,9 +123,15 @@ class Recording:
 
     @cached_property
     def stated_heights(self) -> Array:
-        """The height (A,) that the user has given to each anchor, or NaN."""
-        names, antennas = self.names[: self.anchors], self.configuration.antennas
-        return np.array([self.view.mounted(name)[""][2] if name in antennas else np.nan for name in names])
+        """The height (A,) that the user has measured for each anchor, or NaN. An earlier survey's guess is none."""
+        names, given = self.names[: self.anchors], self.configuration
+        measured = {name for name in names if name in given.antennas and not has_guessed_height(given, name)}
+        return np.array([self.view.mounted(name)[""][2] if name in measured else np.nan for name in names])
+
+
+def has_guessed_height(configuration: Configuration, anchor: str) -> bool:
+    """Return whether the settings give an anchor's height a σ that is too large for a measurement."""
+    return (stated_sigma(configuration, anchor) or 0.0) >= SURVEY.doubtful_height_m
 
 
 def as_points(rows: Array) -> Points:

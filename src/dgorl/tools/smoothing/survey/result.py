@@ -5,13 +5,15 @@ from dataclasses import dataclass
 from math import sqrt
 from typing import Any
 
-from dgorl.configuration import Configuration
+from dgorl.configuration import MAX_HEIGHT_SIGMA_M, Configuration
 from dgorl.errors import DgorlError
 from dgorl.findings import Finding
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import configured_offset
 from dgorl.tools.smoothing.survey.frame import Frame
+from dgorl.tools.smoothing.survey.recording import has_guessed_height
+from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 
 class SurveyError(DgorlError):
@@ -64,7 +66,10 @@ class Survey:
     findings: Sequence[Finding]
 
     def as_settings(self, configuration: Configuration) -> dict[str, Any]:
-        """Return ``beacons`` and ``devices``, to the millimeter. An anchor that was not placed keeps its entry."""
+        """Return ``beacons`` and ``devices``, to the millimeter. An anchor that was not placed keeps its entry.
+
+        A height that the log hardly shows comes with its σ, so that it does not pass for a measurement.
+        """
         beacons: dict[str, list[float] | None] = {}
         for name, stated in configuration.beacons.items():
             antennas = configuration.antennas.get(name, ())
@@ -76,6 +81,11 @@ class Survey:
             else:
                 beacons[name] = stated and [*stated, *(list(antennas)[2:] if is_plain else ())]
         devices = {name: {"range_offset": round(each.range_offset, 3) + 0.0} for name, each in self.anchors.items()}
+        for name, each in self.anchors.items():
+            if each.height_sigma > SURVEY.doubtful_height_m:
+                devices[name]["height_offset_sigma"] = round(min(each.height_sigma, MAX_HEIGHT_SIGMA_M), 3)
+            elif has_guessed_height(configuration, name):
+                devices[name]["height_offset_sigma"] = 0.0
         return {"beacons": beacons, "devices": devices}
 
     def as_data(self) -> dict[str, Any]:

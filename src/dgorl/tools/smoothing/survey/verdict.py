@@ -13,7 +13,7 @@ from dgorl.se2 import Array
 from dgorl.tools.smoothing.survey.frame import Contradictions, are_collinear, find_triangle, has_handedness, is_left
 from dgorl.tools.smoothing.survey.model import Prediction, State
 from dgorl.tools.smoothing.survey.placement import Optimum, find_ends
-from dgorl.tools.smoothing.survey.recording import Recording
+from dgorl.tools.smoothing.survey.recording import Recording, has_guessed_height
 from dgorl.tools.smoothing.survey.result import Anchor, SurveyError
 from dgorl.tools.smoothing.survey.tuning import SURVEY
 
@@ -145,6 +145,8 @@ def list_doubts(
     if level := [name for name, each in anchors.items() if each.height_sigma > SURVEY.doubtful_height_m]:
         what = f"the log hardly shows the height of {_list(level)}"
         example = f"`antennas: {{{level[0]}: [0, 0, HEIGHT]}}`"
+        if any(has_guessed_height(recording.configuration, name) for name in level):
+            example = "each as the third number under `beacons`, remove its `height_offset_sigma`"
         if recording.tracks:
             yield note(AREA, what, f"if a radio will move at another height, measure these, give {example}, and repeat")
         else:
