@@ -140,6 +140,15 @@ def test_entries_of_another_shape_define_no_frame(factors):
         survey_of(replace(HALL, has_fixes=False), {"beacons": entries})
 
 
+def test_three_entries_with_a_flipped_axis_are_refused_but_a_moved_one_is_named():
+    hall, names = replace(HALL, has_fixes=False), ("a1", "a3", "a4")
+    with pytest.raises(SurveyError, match=r"mirror image.*check their axes"):
+        survey_of(hall, {"beacons": {name: (hall.places[name] * [1.0, -1.0, 1.0]).tolist() for name in names}})
+    entries = {name: hall.places[name].tolist() for name in names} | {"a1": (hall.places["a1"] * [1.3, 1, 1]).tolist()}
+    survey = survey_of(hall, {"beacons": entries})
+    assert [name for name, each in survey.anchors.items() if each.is_contradicted] == ["a1"]
+
+
 def test_rough_entries_choose_the_frame_without_bending_the_survey():
     misses = [(1.0, -0.8), (-0.7, 1.0), (0.0, -0.5), (0.0, -0.2), (0.8, -1.0), (0.0, 0.5)]
     entries = {name: (at[:2] + miss).tolist() for (name, at), miss in zip(WALK.places.items(), misses, strict=True)}

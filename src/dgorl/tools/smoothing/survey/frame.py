@@ -100,6 +100,20 @@ def are_collinear(points: Points) -> bool:
     return bool(np.ptp(across) < SURVEY.rival_distance_m)
 
 
+def are_mirrored(found: Points, stated: Points, limit: float) -> bool:
+    """Return whether more entries lie within ``limit`` of the mirror image of some anchors than of the anchors.
+
+    Any three entries on one line fit both images, so one of those that fit must miss its anchor by twice the limit.
+    """
+    limits = np.full(len(found), limit)
+    direct, mirrored = (
+        np.abs(as_points(se2.transform(_align_robustly(image, stated, limits)[1], as_rows(image))) - stated)
+        for image in (found, found.conj())
+    )
+    fits = mirrored < limit
+    return bool(fits.sum() > max(np.sum(direct < limit), 2) and direct[fits].max() > 2.0 * limit)
+
+
 def adopt_heights(recording: Recording, state: State, covariances: Array) -> Mask:
     """Turn the stated heights into priors, and return which of them (A,) the survey contradicts instead."""
     heights, limits = state.layout.coordinates[:, 2], _find_limits(covariances[:, 2, 2])

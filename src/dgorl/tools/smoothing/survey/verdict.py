@@ -10,7 +10,14 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.findings import Finding, note, warning
 from dgorl.io.text import counted
 from dgorl.se2 import Array
-from dgorl.tools.smoothing.survey.frame import Contradictions, are_collinear, find_triangle, has_handedness, is_left
+from dgorl.tools.smoothing.survey.frame import (
+    Contradictions,
+    are_collinear,
+    are_mirrored,
+    find_triangle,
+    has_handedness,
+    is_left,
+)
 from dgorl.tools.smoothing.survey.model import Prediction, State
 from dgorl.tools.smoothing.survey.placement import Optimum, find_ends
 from dgorl.tools.smoothing.survey.recording import Recording, has_guessed_height
@@ -79,7 +86,13 @@ def check_entries(recording: Recording, state: State) -> None:
     is_stated = np.isfinite(recording.stated_positions) & state.is_placed
     stated, found = recording.stated_positions[is_stated], state.positions[is_stated]
     miss = float(np.median(np.abs(stated - found)))
-    if miss > max(SURVEY.max_entry_miss_share * float(np.std(found)), SURVEY.misfit_m):
+    limit = max(SURVEY.max_entry_miss_share * float(np.std(found)), SURVEY.misfit_m)
+    if has_handedness(recording, state) and are_mirrored(found, stated, limit):
+        raise SurveyError(
+            "the positions under `beacons` fit its mirror image, so they define no frame; check their axes, which need "
+            "y to the left of x, their names, and the sign of the odometry's turns, or set the doubtful ones to `null`"
+        )
+    if miss > limit:
         raise SurveyError(
             f"the positions under `beacons` miss it by about {miss:.1f} m, so they define no frame; check that they "
             "are in meters with y to the left of x, or set the doubtful ones to `null`"
