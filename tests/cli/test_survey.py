@@ -49,8 +49,10 @@ def test_a_repeated_survey_does_not_take_its_guessed_heights_for_measurements(tm
         report = json.loads(capsys.readouterr().out)
         sigmas.append([np.sqrt(each["covariance"][2][2]) for each in report["anchors"].values()])
         assert any("hardly shows the height of a2" in each["what"] for each in report["findings"])
-        assert "height_offset_sigma" not in yaml.safe_load(out.read_text())["devices"]["a1"]
-    assert sigmas[1] == pytest.approx(sigmas[0], rel=0.3)
+        devices = yaml.safe_load(out.read_text())["devices"]
+        assert "height_offset_sigma" not in devices["a1"]
+        assert not any(each.get("height_offset_sigma") for each in devices.values())  # A run must hold the heights.
+    assert min(np.divide(sigmas[1], sigmas[0])) > 0.9
     assert "remove its `height_offset_sigma`" in out.read_text()
 
 

@@ -19,7 +19,6 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import fix_sigma
 from dgorl.measurements import Fix
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import stated_sigma
 from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 Points = NDArray[np.complex128]
@@ -130,8 +129,12 @@ class Recording:
 
 
 def has_guessed_height(configuration: Configuration, anchor: str) -> bool:
-    """Return whether the settings give an anchor's height a σ that is too large for a measurement."""
-    return (stated_sigma(configuration, anchor) or 0.0) >= SURVEY.doubtful_height_m
+    """Return whether an anchor's height is marked as a survey's estimate, by a ``height_offset_sigma`` of 0.
+
+    That is every anchor's default, so the mark changes no run. The true σ would make a run estimate the height, and
+    ranges through walls then lead it astray.
+    """
+    return configuration.devices.get(anchor, {}).get("height_offset_sigma") == 0.0
 
 
 def as_points(rows: Array) -> Points:

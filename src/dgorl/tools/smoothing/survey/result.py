@@ -5,15 +5,14 @@ from dataclasses import dataclass
 from math import sqrt
 from typing import Any
 
-from dgorl.configuration import MAX_HEIGHT_SIGMA_M, Configuration
+from dgorl.configuration import Configuration
 from dgorl.errors import DgorlError
 from dgorl.findings import Finding
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.se2 import Array
-from dgorl.sensing.height_offsets import configured_offset
+from dgorl.sensing.height_offsets import configured_offset, stated_sigma
 from dgorl.tools.smoothing.survey.frame import Frame
 from dgorl.tools.smoothing.survey.recording import has_guessed_height
-from dgorl.tools.smoothing.survey.tuning import SURVEY
 
 
 class SurveyError(DgorlError):
@@ -68,7 +67,7 @@ class Survey:
     def as_settings(self, configuration: Configuration) -> dict[str, Any]:
         """Return ``beacons`` and ``devices``, to the millimeter. An anchor that was not placed keeps its entry.
 
-        A height that the log hardly shows comes with its σ, so that it does not pass for a measurement.
+        A height that the survey has estimated is marked, so that it does not pass for a measurement.
         """
         beacons: dict[str, list[float] | None] = {}
         for name, stated in configuration.beacons.items():
@@ -82,10 +81,8 @@ class Survey:
                 beacons[name] = stated and [*stated, *(list(antennas)[2:] if is_plain else ())]
         devices = {name: {"range_offset": round(each.range_offset, 3) + 0.0} for name, each in self.anchors.items()}
         for name, each in self.anchors.items():
-            if each.height_sigma > SURVEY.doubtful_height_m:
-                devices[name]["height_offset_sigma"] = round(min(each.height_sigma, MAX_HEIGHT_SIGMA_M), 3)
-            elif has_guessed_height(configuration, name):
-                devices[name]["height_offset_sigma"] = 0.0
+            if each.is_contradicted or name not in configuration.antennas or has_guessed_height(configuration, name):
+                devices[name]["height_offset_sigma"] = stated_sigma(configuration, name) or 0.0
         return {"beacons": beacons, "devices": devices}
 
     def as_data(self) -> dict[str, Any]:
