@@ -21,7 +21,7 @@ class Transport:
     def __call__(self, estimate: Estimate) -> tuple[float, float]:
         robot = estimate.robot
         # The followers join a little sooner than the leader sets off, so that none of them misses that moment.
-        if not self.is_loaded and is_gathered(estimate, 0.1 if robot == CARRIERS.leader else 0.5):
+        if not self.is_loaded and is_gathered(estimate, 0.1 if robot == CARRIERS.leader else 0.4):
             self.is_loaded = True
             self.leg = PICKUP + 1
             self.guard.declare(CARRIERS)

@@ -31,17 +31,23 @@ class Boundary:
         self._outward = -1j if area > 0 else 1j
         self._drift = Drift()
         self._is_in_world = False
+        self._located_at = 0j
 
-    def accepts(self, estimate: Estimate) -> bool:
-        """Take the next estimate, and return whether it has the pose that the corners need.
+    def accepts(self, estimate: Estimate, position: complex) -> bool:
+        """Take the next estimate and the robot's position by its odometry, and return whether it may move.
 
-        They are in the world frame if the team has one, or has a site map and so is waiting for one.
+        The corners are in the world frame if the team has one, or has a site map and so is waiting for one. Any other
+        team gets its poses only by moving, so a robot without one may drive its maneuver near where it is.
         """
         own = estimate.team_pose
         self._is_in_world |= estimate.world_verdict is not None or (own is not None and own.frame == WORLD)
-        if own is not None and not self._is_in_world:
+        if self._is_in_world:
+            return own is not None and own.frame == WORLD
+        if own is not None:
             self._drift.follow(estimate, own)
-        return own is not None and (own.frame == WORLD or not self._is_in_world)
+            self._located_at = position
+            return True
+        return estimate.robot in estimate.maneuvers and abs(position - self._located_at) < TUNING.maneuver_room_m
 
     def find_obstacles(self, own: TeamPose, radius: float) -> list[Obstacle]:
         """Return the nearest point of each edge for a robot with this radius. A robot outside may only return."""

@@ -98,9 +98,9 @@ def _read_sigmas(calibration: TeamCalibration | None, robot: str) -> tuple[float
 
     The frame follows the odometry as it is reported, so a learned value counts as an error too.
     """
-    if calibration is None:
+    own = [] if calibration is None else [each for each in calibration.parameters if each.robots == (robot,)]
+    if calibration is None or (calibration.parameters and not own):  # Perfect estimates have no parameter at all.
         return TUNING.ring_drift, TUNING.turn_scale_sigma, TUNING.veer_sigma, 0.0, TUNING.wheel_walk
-    own = (each for each in calibration.parameters if each.robots == (robot,))
     errors = {each.name: hypot(each.value - each.name.endswith("scale"), each.sigma) for each in own}
     speed = errors.get("speed_scale", 0.0)
     if "gyro_scale" in errors:

@@ -26,7 +26,8 @@ from dgorl.se2 import Array
 
 _NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
 _NO_WORLD_POSE = Intervention(
-    InterventionCause.NO_WORLD_POSE, "a boundary needs a pose in its frame; set the robot's pose"
+    InterventionCause.NO_WORLD_POSE,
+    "a boundary needs a pose in its frame; drive the maneuvers, or set that pose",
 )
 _LOST_AMONG_WALLS = Intervention(InterventionCause.NO_WORLD_POSE, "the walls need a world pose; set the robot's pose")
 _WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
@@ -125,7 +126,7 @@ class Lookout:
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
             self.surroundings = Surroundings(self._overrides.find_contact)
-        if (stop := self._find_stop(estimate, age, permit)) is not None:
+        if (stop := self._find_stop(estimate, age, permit) or (loads and loads.find_stop(estimate))) is not None:
             return stop
         points, cautions = self._find_walls(estimate, radius)
         points += self.surroundings.regions
@@ -141,6 +142,8 @@ class Lookout:
             points.append(Points(InterventionCause.POINT, given, radius + TUNING.pose_margin_m))
         if self._boundary is not None and estimate.team_pose is not None:
             obstacles += self._boundary.find_obstacles(estimate.team_pose, radius)
+        elif self._boundary is not None:
+            cautions.append(Caution(0.0, _NO_WORLD_POSE))
         why_slow = None
         if permit is not None and permit.speed_limit is not None and permit.speed_limit < speed:
             speed = permit.speed_limit
@@ -200,7 +203,7 @@ class Lookout:
             return _NO_ODOMETRY
         if permit is not None and _demands_stop(permit):
             return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
-        if self._boundary is not None and not self._boundary.accepts(estimate):
+        if self._boundary is not None and not self._boundary.accepts(estimate, self.surroundings.peers.trail.position):
             return _NO_WORLD_POSE
         return None
 

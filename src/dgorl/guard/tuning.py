@@ -76,6 +76,8 @@ class GuardTuning:
     """One that falls silent beyond that distance, and beyond this share of the longest range, may still be driving."""
     longest_wait_s: float = 60.0
     """A robot waits this long before a dead peer's place in the team frame. Somebody may have taken the peer away."""
+    maneuver_room_m: float = 3.0
+    """A robot that lacks the pose for its boundary may creep this far to find it. A maneuver needs that much room."""
     wall_gap_m: float = 0.05
     """The gap to a mapped wall. It is small, so that a robot fits through doors."""
 

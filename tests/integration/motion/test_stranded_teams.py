@@ -89,3 +89,18 @@ def test_an_outage_of_one_robot_leaves_the_others_their_network():
     ages = {(ego, name): peer.age for ego, each in steps[44].estimates.items() for name, peer in each.items()}
     assert {pair for pair, age in ages.items() if age > 2} == {("r1", "r3"), ("r2", "r3"), ("r3", "r1"), ("r3", "r2")}
     assert steps[-1].estimates["r1"]["r3"].age < 0.2
+
+
+@pytest.mark.parametrize("perfect", [False, True])
+def test_a_team_from_unknown_poses_reaches_its_goals_inside_a_fence(perfect):
+    guards = {name: Guard(boundary=[(-9, -9), (9, -9), (9, 9), (-9, 9)]) for name in PAIR}
+    goals = {"r1": (5.0, -2.0), "r2": (5.0, 3.0)}
+
+    def drive(estimate):
+        guard = guards[estimate.robot]
+        if maneuver := estimate.maneuvers.get(estimate.robot):
+            return guard.filter(estimate, maneuver.v, maneuver.omega)
+        return guard.go_to(estimate, *goals[estimate.robot], 0.5, frame="team")
+
+    *_, last = ClosedLoop(PAIR, Configuration(**DECLARED), gyros=True, perfect=perfect).run(drive, 90.0)
+    assert all(dist(last.truth[name][:2], goal) < 1.5 for name, goal in goals.items())

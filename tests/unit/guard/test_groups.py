@@ -104,8 +104,8 @@ def test_a_member_that_stops_for_its_own_reason_stops_the_others_until_it_goes_o
     [
         ({"age": 1.0}, "lacks recent data of r3"),
         ({"status": Status.POSITION}, "needs the pose of r3"),
-        ({"pose": np.array([0.0, -2.7, 0.0])}, "r3 is 1.2 m from its slot"),
-        ({"pose": np.array([0.0, -1.8, 0.0])}, "leaves little slack"),
+        ({"pose": np.array([0.0, -2.1, 0.0])}, "r3 is 0.6 m from its slot"),
+        ({"pose": np.array([0.0, -1.8, 0.0])}, "leaves 0.00 m for a sudden stop"),
         ({"covariance": np.diag([0.6, 0.05, 0.05]) ** 2}, "has reached its limit of 1 m"),
     ],
 )
@@ -177,3 +177,29 @@ def test_a_robot_belongs_to_one_group():
         Guard().declare(ABREAST, COLUMN)
     with pytest.raises(TypeError, match="not a list"):
         Guard().declare([ABREAST])
+
+
+@pytest.mark.parametrize("y", [0.5, 1.5, 2.0, 2.5])
+def test_a_beam_that_its_leader_holds_at_one_end_passes_a_parked_robot(y):
+    _, steps = carry(replace(ABREAST, slots={"r2": (0.0, 3.0)}), to(12.0, 0.0), 70.0, {"r4": (6.0, y, 0.0)})
+    assert dist(steps[-1].truth["r1"][:2], (12.0, 0.0)) < 0.3
+    assert steps[-1].contacts == 0
+
+
+@pytest.mark.parametrize("apart", [0.48, 0.8])
+def test_followers_with_swapped_slots_do_not_touch(apart):
+    group = Group("r1", {"r2": (-1.0, apart / 2), "r3": (-1.0, -apart / 2)})
+    swapped = {"r2": (-1.0, -apart / 2, 0.0), "r3": (-1.0, apart / 2, 0.0)}
+    guards, steps = carry(group, to(3.0, 0.0), 10.0, swapped)
+    assert steps[-1].contacts == 0
+    assert "check the slots" in guards["r2"].intervention.reason
+
+
+def test_a_misspelled_member_stops_every_robot():
+    def command(guard, estimate):
+        guard.declare(replace(COLUMN, leader="R1"))
+        return to(3.0, 0.0)(guard, estimate)
+
+    guards, steps = carry(COLUMN, command, 2.0)
+    assert not any(any(each) for step in steps for each in step.commands.values())
+    assert "a group names R1, but the team has no such robot" in guards["r1"].intervention.reason

@@ -1,21 +1,23 @@
 """A member of a group that holds its slot beside the leader."""
 
 from cmath import phase
+from collections.abc import Mapping
 
 from dgorl.guard.groups.hazards import Hazards
 from dgorl.guard.groups.lineup import Lineup
 from dgorl.guard.groups.outline import Outline
 from dgorl.guard.groups.tuning import TUNING
-from dgorl.guard.intervention import Intervention
+from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Scene
 from dgorl.guard.tuning import TUNING as GUARD
 
 
 class Follower:
-    """Follows a ``slot`` in the leader's frame."""
+    """Holds the slot of a ``robot`` among the ``slots`` in the leader's frame."""
 
-    def __init__(self, slot: complex, outline: Outline) -> None:
-        self._slot = slot
+    def __init__(self, slots: Mapping[str, complex], robot: str, outline: Outline) -> None:
+        self._slots = slots
+        self._slot = slots[robot]
         self._outline = outline
         self._rests = False
 
@@ -27,6 +29,8 @@ class Follower:
         self._rests = is_near and abs(ahead) < GUARD.creep_speed / 5
         if self._rests:
             return 0j, None
+        if (name := self._find_member_in_the_way(error, lineup, scene)) is not None:
+            return 0j, Intervention(InterventionCause.GROUP, f"{name} is in the way to the slot; check the slots", name)
         gain = TUNING.slot_gain / (1.0 + scene.peer_delay_s)
         correction = gain * error
         if abs(ahead) > GUARD.creep_speed / 3:  # It does not swerve after each jump of a weakly known bearing.
@@ -41,6 +45,16 @@ class Follower:
             limit = scene.top_speed
             why = scene.why_slow
         return (velocity, None) if abs(velocity) <= limit else (velocity * limit / abs(velocity), why)
+
+    def _find_member_in_the_way(self, error: complex, lineup: Lineup, scene: Scene) -> str | None:
+        """Return a member that is nearer than its slot, and that the robot would touch on the way to its own."""
+        for name, position in lineup.positions.items():
+            offset = position - lineup.own_position
+            # Members whose slots are closer than that margin may not come any nearer.
+            least_m = min(abs(self._slots[name] - self._slot), 2 * scene.radius + GUARD.pose_margin_m)
+            if abs(offset) < least_m and (error * offset.conjugate()).real > TUNING.resting_m * abs(offset):
+                return name
+        return None
 
 
 def steer_along(velocity: complex, lineup: Lineup, scene: Scene, pending_turn: float) -> tuple[float, float]:

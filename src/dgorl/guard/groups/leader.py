@@ -89,7 +89,7 @@ class Leader:
         self._unplanned_s += scene.elapsed_s
         if self._unplanned_s >= GUARD.replanning_s:
             self._unplanned_s = 0.0
-            length_m = min(abs(goal), TUNING.lookahead_m)
+            length_m = min(abs(goal), TUNING.lookahead_m + self._outline.find_reach(0j))
             free_m = float(hazards.find_corridors(np.array([direct]), length_m, TUNING.detour_gap_m, turns=turns)[0])
             last = direct if self._detour is None else self._detour / scene.heading
             self._detour = None
@@ -108,7 +108,7 @@ class Leader:
             lag_m = ((slot - lineup.positions[name]) * velocity.conjugate()).real / (abs(velocity) + 1e-9)
             if lag_m > TUNING.free_lag_m:
                 share = (TUNING.longest_lag_m - lag_m) / (TUNING.longest_lag_m - TUNING.free_lag_m)
-                reason = f"{name} is {lag_m:.2f} m behind its slot, so the group waits for it"
+                reason = f"{name} is {lag_m:.2f} m behind its slot, so the group waits; its guard says why"
                 yield wanted * max(share, 0.0), Intervention(InterventionCause.GROUP, reason, name)
 
     def _spare_links(self, unit: Motion, brakes: Brakes, lineup: Lineup) -> Iterator[Limit]:
@@ -116,7 +116,7 @@ class Leader:
         for first, second, stretch_m in lineup.links:
             span = self._slots[second] - self._slots[first]
             room = max(self._group.slack - stretch_m, 0.0)
-            reason = f"the distance from {first} to {second} may be {stretch_m:.2f} m off, which leaves little slack"
+            reason = f"the slack from {first} to {second} leaves {room:.2f} m for a sudden stop, which limits the speed"
             for name in (first, second):
                 velocity = unit.at(self._slots[name]) * abs(span) / span
                 along = brakes.speed(room) / (abs(velocity.real) + 1e-9)

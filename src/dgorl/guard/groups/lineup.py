@@ -47,8 +47,11 @@ class Lineup(NamedTuple):
         return self.own_position + points * self.own_heading
 
 
-def read_lineup(group: Group, estimate: Estimate) -> Lineup | Intervention:
-    """Return the lineup of the robot's group, or why the group must stop."""
+def read_lineup(group: Group, estimate: Estimate, *, has_formed: bool) -> Lineup | Intervention:
+    """Return the lineup of the robot's group, or why the group must stop.
+
+    Until it ``has_formed``, the slots must match closely, because a wrong one would stretch the load.
+    """
     slots = find_slots(group)
     seen = {estimate.robot: 0j}
     sigmas = []
@@ -74,10 +77,11 @@ def read_lineup(group: Group, estimate: Estimate) -> Lineup | Intervention:
             turn_rate = estimate.twist[2] + (0.0 if peer.velocity is None else float(peer.velocity[2]))
             motion = Motion(state.velocity / heading, turn_rate)
     positions = {name: (seen[name] - origin) / heading for name in slots}
+    farthest_m = max(2 * group.slack, TUNING.farthest_m * has_formed)
     for name, slot in slots.items():
-        if (away_m := abs(positions[name] - slot)) > TUNING.farthest_m:
-            reason = f"{name} is {away_m:.1f} m from its slot; drive it there before you declare the group"
-            return Intervention(InterventionCause.GROUP, reason, name)
+        if (away_m := abs(positions[name] - slot)) > farthest_m:
+            remedy = "check that it has declared the group" if has_formed else "check the slots, or drive it there"
+            return Intervention(InterventionCause.GROUP, f"{name} is {away_m:.1f} m from its slot; {remedy}", name)
     links = [
         Link(a, b, abs(abs(positions[a] - positions[b]) - abs(slots[a] - slots[b])) + max(sigmas))
         for a, b in combinations(slots, 2)
@@ -102,7 +106,7 @@ def _find_error(covariance: Array, lever: complex) -> float:
 
 def _explain_loss(name: str, peer: PeerEstimate | None) -> Intervention:
     if peer is None or peer.age > GUARD.oldest_peer_odometry_s:
-        reason = f"the group lacks recent data of {name}; check its power and its network"
+        reason = f"the group lacks recent data of {name}; check its power, and the network of both robots"
     else:
         reason = f"the group needs the pose of {name}, whose status is {peer.status}; {REMEDY}"
     return Intervention(InterventionCause.GROUP, reason, name)

@@ -8,6 +8,7 @@ from dgorl.body import Body
 from dgorl.estimate import Estimate, Status
 from dgorl.guard.groups.group import Group, find_slots
 from dgorl.guard.groups.outline import Outline
+from dgorl.guard.groups.tuning import TUNING
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.located import read_pose
 from dgorl.guard.peer_list import Caution
@@ -29,8 +30,16 @@ class Loads:
         self._others = [each for each in shapes if each is not self.own]
         slots = {} if self.own is None else find_slots(self.own[0])
         self.members = frozenset(slots)
-        self.reach_m = 0.0 if self.own is None else self.own[1].find_reach(slots[robot])
-        """How far that outline reaches from the robot."""
+        self.reach_m = 0.0 if self.own is None else self.own[1].find_reach(slots[robot]) + TUNING.lookahead_m
+        """How much farther than a single robot it must look."""
+        self._names = frozenset(name for each in groups for name in find_slots(each)) - {robot}
+
+    def find_stop(self, estimate: Estimate) -> Intervention | None:
+        """Return why a robot must stop if a group names nobody of its team. That name may have been meant for it."""
+        if unknown := self._names - estimate.peers.keys():
+            reason = f"a group names {min(unknown)}, but the team has no such robot; check that name"
+            return Intervention(InterventionCause.GROUP, reason)
+        return None
 
     def observe(
         self, estimate: Estimate, records: Mapping[str, PeerRecord], radius: float

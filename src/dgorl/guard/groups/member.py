@@ -37,7 +37,8 @@ class Member:
         self._group = group
         self._slots = find_slots(group)
         self._outline = outline
-        self._role = Leader(group, outline) if robot == group.leader else Follower(self._slots[robot], outline)
+        self._role = Leader(group, outline) if robot == group.leader else Follower(self._slots, robot, outline)
+        self._has_formed = False
         self._has_arrived = False
         self._stood_s = 0.0
 
@@ -58,9 +59,10 @@ class Member:
         self, estimate: Estimate, scene: Scene, wish: Motion | Destination, pending_turn: float, *, slides: bool
     ) -> Motion:
         """Return this member's command in its own frame. One that ``slides`` has the velocity of any direction."""
-        lineup = read_lineup(self._group, estimate)
+        lineup = read_lineup(self._group, estimate, has_formed=self._has_formed)
         if isinstance(lineup, Intervention):
-            return self.stop(lineup, Progress.NO_POSE)
+            return self.stop(lineup, Progress.BLOCKED)
+        self._has_formed = True
         goal = self._locate(estimate, lineup, wish) if isinstance(wish, Destination) else None
         if isinstance(goal, Intervention):
             return self.stop(goal, Progress.NO_POSE)

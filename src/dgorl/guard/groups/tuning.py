@@ -21,13 +21,13 @@ class GroupTuning:
     longest_lag_m: float = 0.2
     """The leader slows down if a member is behind by the first distance, and stops at the second."""
     farthest_m: float = 1.0
-    """A member that is farther from its slot has not joined the load, and would have to pass other members."""
+    """A member that is farther from its slot has left the load."""
     steering_gain: float = 1.5
     """The leader's curvature in rad/m for each radian between its heading and its course."""
     lookahead_m: float = 4.0
     detour_gap_m: float = 0.2
     least_gain_m: float = 0.3
-    """A course is checked this far, with this extra gap. A detour must end this much nearer to the goal."""
+    """A course is checked this far beyond the outline, with this extra gap. A detour must gain this much."""
     spacing_m: float = 0.2
     """The distance between the points by which other robots know a load."""
     weaving_share: float = 0.4
