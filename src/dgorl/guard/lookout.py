@@ -126,7 +126,9 @@ class Lookout:
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
             self.surroundings = Surroundings(self._overrides.find_contact)
-        if (stop := self._find_stop(estimate, age, permit) or (loads and loads.find_stop(estimate))) is not None:
+        if (stop := self._find_stop(estimate, age, permit)) is not None:
+            return stop
+        if loads is not None and (stop := loads.find_stop(estimate)) is not None:
             return stop
         points, cautions = self._find_walls(estimate, radius)
         points += self.surroundings.regions

@@ -89,4 +89,4 @@ def _locate(place: _Place, record: PeerRecord, estimate: Estimate, own: TeamPose
 
 def _find_sigma(own: TeamPose) -> float:
     (xx, xy, _), (_, yy, _), _ = own.covariance.tolist()
-    return major_sigma(xx, xy, yy)
+    return float(major_sigma(xx, xy, yy))

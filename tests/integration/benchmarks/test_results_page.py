@@ -14,7 +14,7 @@ from dgorl import DgorlError, Scenario, Status, simulate
 from dgorl.logs.writer import write_folder
 from dgorl.tools.evaluation.records import PairRecord
 
-PAGES = results.PAGE, results.PAPER_PAGE, results.FURTHER_PAGE
+PAGES = results.PAGE, results.PAPER_PAGE, results.FURTHER_PAGE, results.JOBS_PAGE
 
 
 @pytest.fixture

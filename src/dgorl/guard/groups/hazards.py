@@ -67,7 +67,8 @@ class Hazards:
     def _find_rooms(self, gaps: Array, travels: Array, extra_m: float | Array) -> Array:
         """Return the travel (..., N) that each place allows, given its gaps (..., S, N) after the ``travels`` (S,)."""
         is_near = gaps < np.minimum(self._gaps + extra_m, self._present_gaps)
-        return np.where(is_near, travels[:, None] - travels[0], inf).min(axis=-2)
+        rooms: Array = np.where(is_near, travels[:, None] - travels[0], inf).min(axis=-2)
+        return rooms
 
     def _find_stopping_room(self, rooms: Array) -> Array:
         sampled = rooms[..., : self._first_point].reshape(*rooms.shape[:-1], len(self._peers), len(_SAMPLES))

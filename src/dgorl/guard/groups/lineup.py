@@ -101,7 +101,7 @@ def _find_error(covariance: Array, lever: complex) -> float:
     """Return 2σ in meters of a point that is fixed to a peer, at a ``lever`` along the robot's axes."""
     jacobian = np.array([[1.0, 0.0, -lever.imag], [0.0, 1.0, lever.real]])
     (xx, xy), (_, yy) = (jacobian @ covariance @ jacobian.T).tolist()
-    return GUARD.pose_sigmas * major_sigma(xx, xy, yy)
+    return GUARD.pose_sigmas * float(major_sigma(xx, xy, yy))
 
 
 def _explain_loss(name: str, peer: PeerEstimate | None) -> Intervention:

@@ -160,9 +160,10 @@ def load_into_core(view: MeasurementView, component: Component, *, is_located: b
         factor, unit = ("bearing", 1.0) if model is None else (model.factor, model.unit)
         scale, delay = (sensors.calibration.value(f"{name}_{each}") for each in ("scale", "delay"))
         corrections = sensors.corrections(name, robots), sensors.correlated_share, delay
-        kernel = KERNELS[sensor.kernel], sensor.width
         of_links = sensors.link_offsets(name, robots)
-        core.add_measurements(view.tables[name].core, factor, unit, *kernel, exp(scale), *corrections, of_links)
+        table = view.tables[name].core
+        kernel = KERNELS[sensor.kernel]
+        core.add_measurements(table, factor, unit, kernel, sensor.width, exp(scale), *corrections, of_links)
     if (site := build_site(configuration, STATISTICS.obstacles)) is not None:
         core.set_site(site, *sensors.calibration.obstacle_bias(), is_located)
     core.leave_out(sensors.left_out.since(start).rows)
