@@ -25,7 +25,7 @@ def continue_filter(earlier, valid_from=0.0):
     team.update(11.0)
     (world,) = team.checkpoint.tracks
     step = replace(Step.at(team.history.view, NOW), valid_from={R2: valid_from})
-    return continue_filters({R2: earlier}, step, world, set())[0][R2]
+    return continue_filters({R2: earlier}, step, world, world.nlos_bias_classes)[0][R2]
 
 
 @pytest.mark.parametrize(("valid_from", "began"), [(0.0, 5.0), (1.0, 5.0), (7.0, NOW)])
