@@ -24,7 +24,8 @@ class Formation:
             return self.guard.filter(estimate, maneuver.v, maneuver.omega)
         # The leader slows down as a follower falls behind, and stops when that is 2 m from its slot.
         gap = max((find_gap(estimate, name, slot) for name, slot in slots.items()), default=0.0)
-        return self.guard.go_to(estimate, *GOAL, CRUISE * min(max(2.0 - gap, 0.0), 1.0), frame="team")
+        least = 0.3 if failed else 0.0  # A failed robot may lie on a slot, so the leader then goes on slowly.
+        return self.guard.go_to(estimate, *GOAL, CRUISE * min(max(2.0 - gap, least), 1.0), frame="team")
 
 
 def find_gap(estimate: Estimate, name: str, slot: complex) -> float:
