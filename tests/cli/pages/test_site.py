@@ -161,7 +161,12 @@ def test_a_site_map_that_cannot_be_drawn_is_reported(dgorl: Dgorl, tmp_path: Pat
 @pytest.mark.long
 def test_a_site_map_is_drawn_under_a_world_pose_that_is_too_uncertain_to_publish() -> None:
     log = simulate(Scenario(robots=2, steps=20, sensors=("range",), fixes=("map",)))
-    records = collect(replay(log, log.settings({"status": {"accuracy": 1e-4, "accuracy_per_metre": 1e-6}})), log.truth)
+    # A strict `status.accuracy` concerns only peers, so the fixes themselves have to be rough.
+    rough = (
+        replace(m, sigma=4.0, heading_sigma=0.1, covariance=None) if isinstance(m, Fix) else m for m in log.measurements
+    )
+    log = replace(log, measurements=tuple(rough))
+    records = collect(replay(log, log.settings({}), initial="unknown"), log.truth)
     assert not any(pose.frame == "world" for own in records.team_poses.values() for pose in own.values())
     assert has_world_frame(records)
 
