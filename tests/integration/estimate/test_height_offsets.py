@@ -112,7 +112,10 @@ def test_ground_robots_on_a_mezzanine_need_no_heights():
     log = fly(0.0 * HOVERING, np.array([0.0, 3.0, 0.0]), drones=0)
     assert not any(isinstance(m, Height) for m in log.measurements)
     ticks = replay(log)
-    assert score(log, ticks[40:])["position_rmse_m"] < score(log, replay(log, {})[40:])["position_rmse_m"] / 2
+    # The defaults find the level too, so only settings that rule it out give a baseline.
+    level = replay(log, {"priors": {"height_offset": 0.0}})
+    for each in (ticks, replay(log, {})):
+        assert score(log, each[40:])["position_rmse_m"] < score(log, level[40:])["position_rmse_m"] / 2
     upper = ticks[-1].estimates["r1"]["r2"]
     assert np.hypot(upper.z, upper.z_sigma) == pytest.approx(3.0, abs=0.6)
 

@@ -23,7 +23,7 @@ def find_covariances(recording: Recording, state: State, seen: Prediction) -> Ar
 
 def split_covariance(joint: Array) -> Array:
     """Return the covariance (A, 3, 3) of each anchor from the joint one (A, 3, A, 3)."""
-    return joint[np.arange(len(joint)), :, np.arange(len(joint))]
+    return np.asarray(joint[np.arange(len(joint)), :, np.arange(len(joint))])
 
 
 def find_joint_covariance(recording: Recording, state: State, seen: Prediction) -> Array:
