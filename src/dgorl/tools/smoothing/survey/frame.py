@@ -111,7 +111,7 @@ def are_mirrored(found: Points, stated: Points, limit: float) -> bool:
         for image in (found, found.conj())
     )
     fits = mirrored < limit
-    return bool(fits.sum() > max(np.sum(direct < limit), 2) and direct[fits].max() > 2.0 * limit)
+    return bool(fits.sum() > max(int(np.sum(direct < limit)), 2) and direct[fits].max() > 2.0 * limit)
 
 
 def adopt_heights(recording: Recording, state: State, covariances: Array) -> Mask:
