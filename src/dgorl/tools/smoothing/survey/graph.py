@@ -1,7 +1,7 @@
 """The factor graph of a survey, which the core solves like that of the smoother.
 
 The anchors, the errors of the ranges and those of the odometry are the parameters of its border. The core lets these
-change a factor only linearly. That is exact for all but the heights, so each round builds the graph anew.
+change a factor only linearly. That is exact for all but the heights, so each round rebuilds the graph.
 """
 
 from math import pi

@@ -132,7 +132,7 @@ def has_guessed_height(configuration: Configuration, anchor: str) -> bool:
     """Return whether an anchor's height is marked as a survey's estimate, by a ``height_offset_sigma`` of 0.
 
     That is every anchor's default, so the mark changes no run. The true σ would make a run estimate the height, and
-    ranges through walls then lead it astray.
+    ranges through walls then bias that estimate.
     """
     return configuration.devices.get(anchor, {}).get("height_offset_sigma") == 0.0
 
