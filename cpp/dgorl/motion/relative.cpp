@@ -36,6 +36,7 @@ Matrix3 with_second_order(const Vector2& position, const Matrix3& covariance, do
   const double share = std::max(0.5 * std::expm1(-2.0 * bearing) - 2.0 * std::expm1(-0.5 * bearing), 0.0);
   Matrix3 out = covariance;
   out.topLeftCorner<2, 2>() += factor * share * position * position.transpose();
+  out(1, 0) = out(0, 1);  // Rounding breaks the symmetry, and only the upper triangle is written.
   return out;
 }
 

@@ -100,6 +100,7 @@ class Tags(NamedTuple):
         poses = se2.between(self.poses[own], self.poses[first:])
         back = se2.adjoint(se2.inverse(poses))
         tangents = self.covariances[first:] + back @ self.covariances[own] @ back.swapaxes(1, 2)
+        tangents = (tangents + tangents.swapaxes(1, 2)) / 2  # Only the upper triangle is written.
         linear = first_order(poses, tangents)
         # No range is measured from the origin of the world, so errors are no arcs around it.
         covariances = linear if ego == WORLD_KEY else with_second_order(poses, linear)

@@ -101,3 +101,13 @@ def test_the_second_order_term_vanishes_for_tiny_and_stays_finite_for_huge_covar
 
 def _joint(pair: UncertainPair) -> tuple[Array, Array]:
     return pair.poses, pair.root @ pair.root.T
+
+
+def test_a_published_covariance_is_exactly_symmetric() -> None:
+    """Only its upper triangle is written, and a report must equal its recomputation."""
+    rng = np.random.default_rng(0)
+    for _ in range(200):
+        pair = random_pair(rng, distance=20.0, heading=0.5, position=0.3)
+        for _, covariance, tangent in relative_to(pair.poses, pair.root @ pair.root.T, 0):
+            assert np.array_equal(covariance, covariance.T)
+            assert np.array_equal(tangent, tangent.T)
