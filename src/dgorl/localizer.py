@@ -123,6 +123,8 @@ class Team:
         self._last_checkpoint = -np.inf
         self._latest: tuple[float, TeamNow] | None = None
         """The time and result of the last update, which the robots that share this team request in turn."""
+        self._reckoned: tuple[object, DeadReckoning] | None = None
+        """That update, and the dead reckoning that continues it for all of these robots."""
         self._updates: Updates | None = None
         self._restored_since = np.inf
         """The time in seconds of the first measurements behind a restored state."""
@@ -376,12 +378,14 @@ class Team:
         assert checkpoint is not None
         view, sensors = self._among(checkpoint.members), checkpoint.sensors(self.configuration)
         offsets = {robot: clock.offset for robot, clock in estimate.clocks.items()} if recent else {}
-        stalled = [name for name, peer in estimate.peers.items() if peer.stalled]
-        if estimate.stalled:
-            stalled.append(estimate.robot)
-        recent = recent or self._recent
-        reckoning = DeadReckoning(view, sensors, estimate.stamp, recent, offsets, stalled)
-        fresh_data = FreshDataReader(self.configuration, sensors, recent, offsets)
+        if recent is not None:
+            reckoning = DeadReckoning(view, sensors, estimate.stamp, recent, offsets)
+        elif self._latest is not None and self._reckoned is not None and self._reckoned[0] is self._latest:
+            reckoning = self._reckoned[1]
+        else:
+            reckoning = DeadReckoning(view, sensors, estimate.stamp, self._recent, offsets)
+            self._reckoned = self._latest, reckoning
+        fresh_data = FreshDataReader(self.configuration, view.mounted, sensors, recent or self._recent, offsets)
         return Predictor(estimate, self.configuration, reckoning, fresh_data)
 
     def _among(self, members: frozenset[str] | None) -> MeasurementView:

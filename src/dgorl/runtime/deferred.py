@@ -89,7 +89,7 @@ class cached[V]:
 def changed[T: Deferring](instance: T, **values: object) -> T:
     """Return a copy with some other values. Unlike ``dataclasses.replace``, this computes no deferred field."""
     copy = object.__new__(type(instance))
-    if pending := getattr(instance, "_deferred", {}):
+    if (pending := getattr(instance, "_deferred", {})) and not pending.keys().isdisjoint(values):
         pending = {name: each for name, each in pending.items() if name not in values}
     object.__setattr__(copy, "_deferred", pending)  # Reading an empty slot is slow.
     _stored(copy).update(_stored(instance), **values)

@@ -6,7 +6,6 @@ have been used, so they run inside the measurement store, which all of these sha
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import chain
 from math import inf
 from threading import RLock
 from typing import Any
@@ -46,8 +45,9 @@ class _Chain:
         if isinstance(m, (Odometry, Displacement)):
             if m.end > self._driven_until.get(m.robot, -inf):
                 self._driven_until[m.robot] = m.end
-                for each in chain.from_iterable(self._checks.get(m.robot, {}).values()):
-                    each.observe_odometry(m)
+                for checks in self._checks.get(m.robot, {}).values():
+                    for each in checks:
+                        each.observe_odometry(m)
             return ()
         subject = base_class(type(m))
         if subject not in _BY_SUBJECT:

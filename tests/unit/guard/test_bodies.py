@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from dgorl import Body, ClosedLoop, Configuration, ConfigurationError, Guard, Localizer, Progress
-from dgorl.estimator.output.fresh_data import _Link
+from dgorl.estimator.output.fresh_data import _Link, _merge
 from tests.support.guard_estimates import STEP_S, Base, estimate_of, tracked
 
 
@@ -92,7 +92,7 @@ def fly_over(believed_z, true_z, z_sigma=0.05, height=0.5):
         slant = hypot(abs(seen), true_z)
         peer = replace(base.track(3 + 0j), z=believed_z, z_sigma=z_sigma)
         rows = [(0.0, slant + 1e-6 * base.now, 0)]
-        fresh = {"r2": _Link(1.0, 0.0, believed_z, 0.0).describe([rows], 4, (0.0, 0.0, 0.0), 0.0)}
+        fresh = {"r2": _Link(1.0, 0.0, believed_z, 0.0).describe(_merge([rows], 4), 0.0, (0.0, 0.0, 0.0), 0.0)}
         goal = base.see(6 + 0j)
         estimate = base.estimate({"r2": peer}, fresh, bodies={"r2": Body(height=height, climbs=False)})
         vx, vy, _ = guard.go_to_velocity(estimate, goal.real, goal.imag, 1.0)

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import islice
 from math import cos, hypot, sin
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from dgorl import se2
 from dgorl.configuration import Configuration
@@ -64,48 +64,24 @@ class Predictor(NamedTuple):
         elapsed = now - estimate.stamp
         if not elapsed > 0:
             return estimate
-        is_world = estimate.robot == WORLD
-        own = _AT_REST if is_world else self.dead_reckoning.step(estimate.robot, now, estimate.twist, elapsed)
+        own: ReckonedMotion | None = _AT_REST
+        if estimate.robot != WORLD:
+            own = self.dead_reckoning.step(estimate.robot, now, estimate.twist, is_stalled=estimate.stalled)
         peers = dict(estimate.peers)
-        moving = {}
-        tags = set[str]()
+        moving = []
         for name, peer in estimate.peers.items():
-            age = peer.age + elapsed
-            is_fixed = name in configuration.beacons or name == WORLD
-            if peer.measurement_age is not None:
-                peer = peers[name] = changed(peer, measurement_age=peer.measurement_age + elapsed)
-            if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
-                peers[name] = changed(peer, age=age, range_bounds=self._bound_without_pose(name, now, own))
-                continue
-            twist = twist_of(peer.pose, peer.velocity, estimate.twist)
-            step: ReckonedMotion | None = _AT_REST
-            if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
-                step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
-                tags.add(name)
-            elif not is_fixed:
-                step = self.dead_reckoning.step(name, now, twist, elapsed)
-            age = age if step is None or step.age is None else step.age
-            silent_s = age if peer.measurement_age is None else peer.measurement_age
-            if own is None or step is None:
-                lost = _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
-                peers[name] = changed(lost, range_bounds=self._bound_without_pose(name, now, own))
-            elif silent_s > configuration.status.age and not is_fixed:
-                code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
-                reason = because(code, robot=name, seconds=silent_s)
-                lost = _without_pose(peer, Status.ISOLATED, reason, age)
-                peers[name] = changed(lost, range_bounds=self._bound_without_pose(name, now, own))
+            found = self._follow(name, peer, own, now)
+            if isinstance(found, _Moving):
+                moving.append(found)
             else:
-                poses = [(peer.pose, peer.tangent_covariance)]
-                poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
-                moving[name] = _Moving(poses, step, age)
+                peers[name] = changed(found, range_bounds=self._bound_without_pose(name, now, own))
         if own is not None and moving:
-            moved = _propagate(list(moving.values()), own)
-            for name, each in moving.items():
-                seen, *hypotheses = islice(moved, len(each.poses))
-                peer = _moved_peer(peers[name], seen, hypotheses, own, each)
-                peers[name] = self._lower_status(
-                    name, without_heading(peer) if name in tags else peer, seen, own, elapsed
-                )
+            moved = _propagate(moving, own)
+            own_m = _length_of(own)
+            for each in moving:
+                seen = next(moved)
+                peer = _moved_peer(each, seen, moved, own.twist, own_m)
+                peers[each.name] = self._lower_status(each.name, peer, seen, own, elapsed)
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
         arrived = self.fresh_data.take(estimate, now)
         return defer(
@@ -117,6 +93,34 @@ class Predictor(NamedTuple):
             team_pose=lambda: _moved_team_pose(estimate.team_pose, own, configuration),
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )
+
+    def _follow(self, name: str, peer: PeerEstimate, own: ReckonedMotion | None, now: float) -> _Moving | PeerEstimate:
+        """Return how a peer moves until ``now`` seconds, or else its estimate without a pose."""
+        configuration = self.configuration
+        elapsed = now - self.estimate.stamp
+        age = peer.age + elapsed
+        if peer.measurement_age is not None:
+            peer = changed(peer, measurement_age=peer.measurement_age + elapsed)
+        if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
+            return changed(peer, age=age)
+        twist = twist_of(peer.pose, peer.velocity, self.estimate.twist)
+        is_fixed = name == WORLD or name in configuration.beacons
+        step: ReckonedMotion | None = _AT_REST
+        if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
+            step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
+        elif not is_fixed:
+            step = self.dead_reckoning.step(name, now, twist, is_stalled=peer.stalled)
+        age = age if step is None or step.age is None else step.age
+        if own is None or step is None:
+            return _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
+        silent_s = age if peer.measurement_age is None else peer.measurement_age
+        if silent_s > configuration.status.age and not is_fixed:
+            code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
+            return _without_pose(peer, Status.ISOLATED, because(code, robot=name, seconds=silent_s), age)
+        poses = [(peer.pose, peer.tangent_covariance)]
+        if peer.hypotheses:
+            poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
+        return _Moving(name, peer, poses, step, age, is_tag)
 
     def _bound_without_pose(self, name: str, now: float, own: ReckonedMotion | None) -> tuple[float, float] | None:
         """Return the range bounds at ``now`` seconds of a peer without a pose. It may have moved at its top speed."""
@@ -134,11 +138,13 @@ class Predictor(NamedTuple):
         self, name: str, peer: PeerEstimate, seen: Relative, own: ReckonedMotion, elapsed: float
     ) -> PeerEstimate:
         """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
-        if peer.status not in (Status.TRACKED, Status.POSITION):
+        if peer.status is not Status.TRACKED and peer.status is not Status.POSITION:
             return peer
         pose, covariance, _ = seen
         ego = self.estimate.robot
         configuration = self.configuration
+        if ego != WORLD and is_tracked(pose, covariance, configuration.status, is_peer=name != WORLD):
+            return peer
         status, reason = classify(ego, pose, covariance, configuration, is_world=name == WORLD)
         if _RANK[status] <= _RANK[peer.status]:
             return peer
@@ -154,15 +160,18 @@ class Predictor(NamedTuple):
 _WAIT = "wait for an update"
 
 
-class _Moving(NamedTuple):
+class _Moving(Struct, frozen=True):
     """The inputs for predicting one peer's pose.
 
     ``poses`` holds its best pose (3,) and then those of its hypotheses, each with its tangent covariance (3, 3).
     """
 
+    name: str
+    peer: PeerEstimate
     poses: list[tuple[Array, Array]]
     step: ReckonedMotion
     age: float
+    is_tag: bool
 
 
 def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> ReckonedMotion:
@@ -172,7 +181,8 @@ def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> ReckonedMotion:
 
 
 def _length_of(step: ReckonedMotion) -> float:
-    return hypot(*step.motion[:2].tolist())
+    x, y, _ = step.motion.tolist()
+    return hypot(x, y)
 
 
 def _widen(bounds: tuple[float, float], travel: float) -> tuple[float, float]:
@@ -232,21 +242,26 @@ def _without_replaced_noise(
     return np.where(np.linalg.eigvalsh(rest)[:, :1, None] > 0.0, rest, tangents)
 
 
-def _moved_peer(
-    peer: PeerEstimate, seen: Relative, hypotheses: Sequence[Relative], own: ReckonedMotion, moving: _Moving
-) -> PeerEstimate:
-    """Return a peer with its predicted pose ``seen`` and those of its hypotheses."""
+def _moved_peer(moving: _Moving, seen: Relative, rest: Iterator[Relative], twist: Twist, own_m: float) -> PeerEstimate:
+    """Return a peer at its predicted pose ``seen``. Those of its hypotheses are the next in ``rest``.
+
+    The ego has this ``twist``, and has traveled ``own_m`` meters.
+    """
+    peer = moving.peer
     pose, covariance, tangent = seen
-    probabilities = (h.probability for h in peer.hypotheses if h.tangent_covariance is not None)
+    if hypotheses := peer.hypotheses:
+        known = (each for each in hypotheses if each.tangent_covariance is not None)
+        hypotheses = tuple(PeerHypothesis(each.probability, *next(rest)) for each in known)
     if (bounds := peer.range_bounds) is not None:
-        bounds = _widen(bounds, _length_of(own) + _length_of(moving.step))
-    return changed(
+        bounds = _widen(bounds, own_m + _length_of(moving.step))
+    peer = changed(
         peer,
         pose=pose,
         covariance=covariance,
         tangent_covariance=tangent,
-        hypotheses=tuple(PeerHypothesis(p, *each) for p, each in zip(probabilities, hypotheses, strict=True)),
-        velocity=relative_velocity(pose, own.twist, moving.step.twist),
+        hypotheses=hypotheses,
+        velocity=relative_velocity(pose, twist, moving.step.twist),
         age=moving.age,
         range_bounds=bounds,
     )
+    return without_heading(peer) if moving.is_tag else peer

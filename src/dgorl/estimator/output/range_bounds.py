@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from math import exp, hypot, sqrt
 
 from dgorl.estimator.output.tuning import OUTPUT
-from dgorl.estimator.sensors.models import Calibration, Parameter, Sensors
+from dgorl.estimator.sensors.models import Calibration, Sensors
 from dgorl.estimator.sensors.range import OFFSET, RANGE_SCALE
 from dgorl.estimator.store.view import MeasurementView
 
@@ -46,7 +46,8 @@ class RecentRanges:
         offset = link_offset(self._calibration, self._view.sensors, self._ego, peer)
         scale = exp(self._calibration.value(RANGE_SCALE.name))
         oldest = rows[0][0] - OUTPUT.bounding_span_s
-        own, other = (list(self._view.mounted(name).values()) for name in (self._ego, peer))
+        own = list(self._view.mounted(self._ego).values())
+        other = list(self._view.mounted(peer).values())
         lows = []
         highs = []
         for stamp, value, sigma, near, far in rows:
@@ -65,20 +66,21 @@ class RecentRanges:
 
 def link_offset(calibration: Calibration, sensors: Sensors, ego: str, peer: str) -> float:
     """Return the offset of a link in meters."""
-    return _find_radios_offset(calibration, sensors, ego, peer) + sensors.wide_offsets.of_link(ego, peer)
+    offset = _find_radios_offset(calibration, sensors, ego, peer)
+    return offset + sensors.wide_offsets.of_link(ego, peer) if sensors.wide_offsets.links else offset
 
 
 def _find_radios_offset(calibration: Calibration, sensors: Sensors, ego: str, peer: str) -> float:
     """Return the offset of two radios in meters. Outside a track, it is what they had in their last one."""
-    pair = Parameter(OFFSET.name, tuple(sorted((ego, peer))))
-    if pair in calibration:
-        return calibration.value(pair.name, *pair.robots)
+    pair = (ego, peer) if ego < peer else (peer, ego)
+    if (estimated := calibration.find(OFFSET.name, pair)) is not None:
+        return estimated
     learned = sensors.learned
-    known = [learned[name].estimate for name in pair.robots if name in learned]
+    known = [learned[name].estimate for name in pair if name in learned]
     if not known or sensors.wide_offsets:
-        return float(sensors.wide_offsets.of_pairs([pair.robots])[0])
+        return float(sensors.wide_offsets.of_pairs([pair])[0]) if sensors.wide_offsets else 0.0
     shared = known[0].value(OFFSET.name)  # A radio that is not known is like the others.
-    return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair.robots)
+    return sum(learned[n].estimate.value(OFFSET.name, n) if n in learned else shared for n in pair)
 
 
 def _antenna(positions: Sequence[tuple[float, float, float]], index: int) -> tuple[float, float, float]:

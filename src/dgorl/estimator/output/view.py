@@ -117,8 +117,10 @@ class RobotView:
             twists = {name: self._peer_twist(name, peer) for name, peer in peers.items() if name in rows}
             peers |= self._with_range_bounds(peers, ranges, twists)
         own = None if self._own is None else (self._twist, self._own.end - view.configuration.motion.lag)
-        sensors = team.parameters, view.sensors
-        fresh = partial(collect_fresh_data, view.given, sensors, self._robot, own, peers, rows, twists, self._now)
+        known_of_links = view.mounted, team.parameters, view.sensors
+        fresh = partial(
+            collect_fresh_data, view.given, known_of_links, self._robot, own, peers, rows, twists, self._now
+        )
         graph = partial(optimized_graph, self._robot, self._own, self._state, self._relative)
         about_team = dict(view.rejected), graph, team.clocks, team.formation
         estimate = Estimate(self._robot, self._now, peers, *about_team, twist=self._twist, stalled=self._is_stalled)

@@ -198,6 +198,10 @@ class Calibration(Deferring):
         """Return the estimate of one parameter of these robots, as a deviation from its configured value."""
         return self._values.get((name, robots), 0.0)
 
+    def find(self, name: str, robots: tuple[str, ...]) -> float | None:
+        """Return that estimate, or None if the parameter is not estimated."""
+        return self._values.get((name, robots))
+
     def scale_twist(self, robot: str, twist: Sequence[float], has_gyro: bool) -> tuple[float, float, float]:
         """Return a twist (vx, vy, omega) that a robot has reported, corrected by the scales of its odometry."""
         (vx, vy, omega), value = twist, self._values.get

@@ -55,9 +55,10 @@ class RecentOdometry:
     """
 
     def __init__(self) -> None:
-        self._robots: defaultdict[str, defaultdict[int, list[Movement | YawRate]]]
-        self._robots = defaultdict(partial(defaultdict, list))
+        self._odometry: defaultdict[str, defaultdict[int, list[Movement]]] = defaultdict(partial(defaultdict, list))
+        self._samples: defaultdict[str, defaultdict[int, list[YawRate]]] = defaultdict(partial(defaultdict, list))
         """The measurements of each robot, by the whole second in which they are complete."""
+        self._newest: dict[str, Movement | YawRate] = {}
         self._ranges: defaultdict[tuple[str, str], deque[Range]] = defaultdict(partial(deque, maxlen=RANGES_KEPT))
 
     def add(self, measurement: Measurement) -> None:
@@ -65,16 +66,22 @@ class RecentOdometry:
         if isinstance(measurement, Range):
             self._ranges[measurement.robot, measurement.peer].append(measurement)
         elif isinstance(measurement, Movement):
-            self._robots[measurement.robot][floor(measurement.end)].append(measurement)
+            self._odometry[measurement.robot][floor(measurement.end)].append(measurement)
+            self._newest[measurement.robot] = measurement
         elif isinstance(measurement, YawRate):
-            self._robots[measurement.robot][floor(measurement.stamp)].append(measurement)
+            self._samples[measurement.robot][floor(measurement.stamp)].append(measurement)
+            self._newest[measurement.robot] = measurement
+
+    def newest(self, robot: str) -> Movement | YawRate | None:
+        """Return the odometry or the gyro sample of a robot that was added last."""
+        return self._newest.get(robot)
 
     def between(self, robot: str, since: float, until: float) -> tuple[list[Movement], list[YawRate]]:
         """Return the odometry and gyro samples of a robot that were completed in this span of seconds, in any order."""
-        seconds = self._robots[robot]
-        found = [m for second in list(seconds) if since - 1 < second <= until for m in seconds.get(second, ())]
-        odometry = [m for m in found if not isinstance(m, YawRate) and since <= m.end <= until]
-        return odometry, [m for m in found if isinstance(m, YawRate) and since <= m.stamp <= until]
+        odometry = [m for each in _select(self._odometry[robot], since, until) for m in each if since <= m.end <= until]
+        if not (seconds := self._samples.get(robot)):
+            return odometry, []
+        return odometry, [m for each in _select(seconds, since, until) for m in each if since <= m.stamp <= until]
 
     def last_ranges(self, robot: str, peer: str) -> tuple[Range, ...]:
         """Return the last few ranges that a robot has measured to a peer, in the order in which they were added."""
@@ -82,10 +89,10 @@ class RecentOdometry:
 
     def last_odometry(self, robot: str, until: float) -> Movement | None:
         """Return a robot's last added odometry that ended in the second before ``until``, or a little earlier."""
-        seconds = self._robots[robot]
+        seconds = self._odometry[robot]
         for second in (floor(until), floor(until) - 1):
             for m in reversed(seconds.get(second, ())):
-                if not isinstance(m, YawRate) and m.end <= until:
+                if m.end <= until:
                     return m
         return None
 
@@ -93,8 +100,13 @@ class RecentOdometry:
         """Drop the measurements outside a span of seconds. ``offsets`` are added to the timestamps of each robot."""
         if len(self._ranges) > _LINKS_KEPT:
             self._ranges.clear()
-        for robot, seconds in self._robots.copy().items():
+        for robot, seconds in (*self._odometry.copy().items(), *self._samples.copy().items()):
             offset = offsets.get(robot, 0.0) if offsets else 0.0
             for second in list(seconds):
                 if not since - 1 < second + offset <= until:
                     seconds.pop(second, None)
+
+
+def _select[M](seconds: dict[int, list[M]], since: float, until: float) -> list[list[M]]:
+    """Return the measurements of the whole seconds that overlap a span."""
+    return [each for second, each in seconds.copy().items() if since - 1 < second <= until]

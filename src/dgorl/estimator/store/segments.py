@@ -104,7 +104,8 @@ class Trajectory:
         self.segments: list[Segment] = []
         self.cores: dict[SegmentKey, _core.Segment] = {}
         self._stated = motion.stated_covariance
-        self.core = _core.Trajectory(motion_values(motion), motion.stays_when_off)
+        self.model = motion_values(motion)
+        self.core = _core.Trajectory(self.model, motion.stays_when_off)
 
     @property
     def jumps(self) -> int:
@@ -179,16 +180,16 @@ def motion_values(motion: Motion) -> Array:
     return np.array([value for value in astuple(motion) if not isinstance(value, bool)])
 
 
-def odometry_row(m: Odometry | Displacement, stated: bool = True) -> Row:
-    """Convert odometry to the 13 numbers that the core stores (see ``Row``).
+def odometry_row(m: Odometry | Displacement, stated: bool = True, zero: float = 0.0) -> Row:
+    """Convert odometry to the 13 numbers that the core stores (see ``Row``). Its times count from ``zero`` seconds.
 
     The measurement's own covariance is included only if ``stated`` is true.
     """
     if isinstance(m, Odometry):
-        return (m.start, m.end, m.epoch, 3.0 if m.gyro_aided else 1.0, m.v, 0.0, m.omega, *_UNSTATED)
+        return (m.start - zero, m.end - zero, m.epoch, 3.0 if m.gyro_aided else 1.0, m.v, 0.0, m.omega, *_UNSTATED)
     return (
-        m.start,
-        m.end,
+        m.start - zero,
+        m.end - zero,
         m.epoch,
         2.0 if m.gyro_aided else 0.0,
         m.dx,

@@ -52,10 +52,10 @@ class Continuity:
         return predictor._replace(estimate=_with_jumps(estimate, self._published_jumps))
 
     def _advance(self, previous: Predictor, own_motion: DeadReckoning, estimate: Estimate) -> None:
-        elapsed = estimate.stamp - previous.estimate.stamp
-        if elapsed < 0:
+        before = previous.estimate
+        if estimate.stamp < before.stamp:
             return
-        step = own_motion.step(estimate.robot, estimate.stamp, previous.estimate.twist, elapsed)
+        step = own_motion.step(estimate.robot, estimate.stamp, before.twist, is_stalled=before.stalled)
         if step is not None:
             x, y, theta = se2.compose(self.dead_reckoning, step.motion).tolist()
             self.dead_reckoning = x, y, theta

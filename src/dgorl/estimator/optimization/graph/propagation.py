@@ -214,5 +214,6 @@ def propagate_team(
 
 def move_covariance(covariance: Array, motion: Array) -> Array:
     """Express covariances (..., 3, 3) of right perturbations at the poses that follow after ``motion`` (..., 3)."""
-    back = se2.adjoint(se2.inverse(motion))
-    return np.asarray(back @ covariance @ back.swapaxes(-1, -2))
+    back = _core.adjoint(_core.inverse(motion))
+    moved: Array = back @ covariance @ back.mT
+    return moved
