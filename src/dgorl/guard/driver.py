@@ -18,15 +18,17 @@ from dgorl.guard.tuning import TUNING
 from dgorl.se2 import Array
 
 _LONGEST_S = TUNING.patience_s + TUNING.largest_impatience / TUNING.impatience
-_UNLIMITED = np.full((1, len(ANGLES)), inf)
+_UNLIMITED = np.full(len(ANGLES), inf)
 
 
 class _Choice(NamedTuple):
-    """The index of a gait's path, and the safe speeds along ``ANGLES``. ``rows`` has those of each obstacle."""
+    """The index of a gait's path, and the safe speeds along ``ANGLES`` from the unit vector ``axis``."""
 
     path: int
     limits: Array
-    rows: Array
+    axis: complex
+    rows: Array | None = None
+    """The speeds that each obstacle allows, unless none limits the robot."""
 
 
 class Driver:
@@ -133,16 +135,16 @@ class Driver:
         is_empty = not (scene.obstacles or scene.points)
         if is_empty and gait.is_possible[0]:
             self._planner.reset()
-            return _Choice(0, _UNLIMITED[0], _UNLIMITED)
-        rows = _UNLIMITED if is_empty else scene.find_limits(axis, self._blocked_s)
-        limits = rows.min(axis=0)
-        is_open = limits > TUNING.creep_speed / 2
-        if scene.body.turning_radius:
-            is_blocked = not is_open[AHEAD] and not (is_open[BEHIND] and gait.is_possible[-1])
-        else:
-            is_blocked = bool(np.count_nonzero(is_open) < len(limits) // 6)
+            return _Choice(0, _UNLIMITED, axis)
+        rows = None
+        limits = _UNLIMITED
+        is_blocked = False
+        if not scene.allows(max(scene.top_speed, gait.route.speed)):
+            rows = scene.find_limits(axis, self._blocked_s)
+            limits = rows.min(axis=0)
+            is_blocked = _is_blocked(scene, gait, limits)
         self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=is_blocked)
-        return _Choice(self._planner.choose(gait, scene, limits, axis), limits, rows)
+        return _Choice(self._planner.choose(gait, scene, limits, axis), limits, axis, rows)
 
     def _limit_backing(self, scene: Scene, forward: float) -> None:
         """End a stall after a short way back, because the robot does not see what is behind it."""
@@ -153,12 +155,21 @@ class Driver:
 
     def _note(self, scene: Scene, gait: Gait, choice: _Choice, advance: float, *, is_slowed: bool) -> None:
         """Note why the robot does not follow its wish, and whether it still advances, by a speed in m/s."""
-        is_hindered = bool(is_slowed or (choice.path and gait.is_possible[0])) and choice.rows is not _UNLIMITED
+        is_hindered = bool(is_slowed or (choice.path and gait.is_possible[0])) and bool(scene.obstacles or scene.points)
         if is_hindered:
-            self.intervention = scene.explain(int(choice.rows[:, index_of(gait.directions[0])].argmin()))
+            rows = scene.find_limits(choice.axis, self._blocked_s) if choice.rows is None else choice.rows
+            self.intervention = scene.explain(int(rows[:, index_of(gait.directions[0])].argmin()))
         is_stalled = is_hindered and advance < TUNING.creep_speed
         longest_s = TUNING.patience_s + TUNING.stalled_s
         self.stalled_s = _count(self.stalled_s, scene.elapsed_s, longest_s, goes_on=is_stalled)
+
+
+def _is_blocked(scene: Scene, gait: Gait, limits: Array) -> bool:
+    """Return whether the safe speeds along ``ANGLES`` leave hardly any direction open."""
+    is_open = limits > TUNING.creep_speed / 2
+    if scene.body.turning_radius:
+        return not is_open[AHEAD] and not (is_open[BEHIND] and gait.is_possible[-1])
+    return bool(np.count_nonzero(is_open) < len(limits) // 6)
 
 
 def _count(seconds: float, elapsed_s: float, longest_s: float, *, goes_on: bool) -> float:

@@ -19,6 +19,10 @@ _AROUND = np.append(np.column_stack([_SIDE, -_SIDE]), pi)
 _DETOURS = np.append(0.0, _AROUND.repeat(len(LEGS_M)))
 """Their directions, from that of the wanted course."""
 _LEGS = np.append(LEGS_M[0], np.tile(LEGS_M, len(_AROUND)))
+_EVERYWHERE = np.ones(len(_DETOURS))
+_NEVER = np.zeros(len(_DETOURS), bool)
+_IS_BACKWARD = np.abs(_DETOURS) > pi / 2
+_STEERED_SHARES = [np.abs(np.cos(_DETOURS)) * (may_reverse | ~_IS_BACKWARD) for may_reverse in (False, True)]
 _TINY = 1e-9
 
 
@@ -54,7 +58,7 @@ class Gait(Protocol):
 
 
 class Lines(Gait):
-    """The gait of a body that first makes its ``turns`` in radians, and then has ``shares`` of the wanted speed."""
+    """The gait of a body that first turns, if it has a ``turn_rate``, and then has ``shares`` of its speed."""
 
     sides: Array = np.sign(_DETOURS)
 
@@ -65,13 +69,15 @@ class Lines(Gait):
         self.is_possible = shares > 0
         self._shares = shares
         self._turn_rate = turn_rate or 1.0
-        self._turns = _wrap(self.directions + pi * is_backward) if turn_rate else np.zeros(len(_DETOURS))
+        self._does_turn = bool(turn_rate)
 
     @classmethod
     def turning(cls, route: Route, turn_rate: float, *, may_reverse: bool) -> Self:
         """Return the gait of a robot that turns on the spot. It backs into a detour that lies behind it."""
+        if not may_reverse:
+            return cls(route, _NEVER, _EVERYWHERE, turn_rate)
         is_behind = np.abs(_wrap(route.course + _DETOURS)) > TUNING.reversing_rad
-        return cls(route, is_behind & (_DETOURS != 0) & may_reverse, np.ones(len(_DETOURS)), turn_rate)
+        return cls(route, is_behind & (_DETOURS != 0), _EVERYWHERE, turn_rate)
 
     @classmethod
     def steered(cls, route: Route, turn_rate: float, *, may_reverse: bool) -> Self:
@@ -79,13 +85,12 @@ class Lines(Gait):
 
         The guard never adds speed, so the robot can only move away from its goal by backing while it faces that.
         """
-        is_backward = np.abs(_DETOURS) > pi / 2
-        return cls(route, is_backward, np.abs(np.cos(_DETOURS)) * (may_reverse | ~is_backward), turn_rate)
+        return cls(route, _IS_BACKWARD, _STEERED_SHARES[may_reverse], turn_rate)
 
     @classmethod
     def sliding(cls, route: Route) -> Self:
         """Return the gait of a robot that moves in any direction without a turn."""
-        return cls(route, np.zeros(len(_DETOURS), bool), np.ones(len(_DETOURS)), None)
+        return cls(route, _NEVER, _EVERYWHERE, None)
 
     @override
     def draw_direct(self) -> Vectors:
@@ -94,10 +99,9 @@ class Lines(Gait):
         ray = rect(1.0, route.course)
         onward = route.goal - leg * ray
         left = abs(onward) + _TINY
-        travel = np.minimum(route.speed * np.maximum(TIMES - self._find_waits()[0], 0.0), leg + left)[:, None]
-        first = np.minimum(travel, leg)
-        path: Vectors = ray * first + onward / left * (travel - first)
-        return path
+        wait_s = max(abs(self._find_turn(0)) - TUNING.rolling_turn_rad, 0.0) / self._turn_rate
+        travels = [min(route.speed * max(each - wait_s, 0.0), leg + left) for each in TIMES.tolist()]
+        return np.array([[ray * each if each < leg else ray * leg + onward / left * (each - leg)] for each in travels])
 
     @override
     def draw(self) -> tuple[Vectors, Array]:
@@ -116,13 +120,17 @@ class Lines(Gait):
 
     @override
     def enter(self, path: int, speed: float, limits: Array) -> tuple[float, float]:
-        turn = float(self._turns[path])
+        turn = self._find_turn(path)
         speed *= max(cos(turn), 0.0)
         turn_rate = min(max(TUNING.turn_gain * turn, -self._turn_rate), self._turn_rate)
         return limit_speed(speed, limits, is_backward=self.is_backward[path]), turn_rate
 
+    def _find_turn(self, path: int) -> float:
+        return _wrap(self.directions.item(path) + pi * self.is_backward.item(path)) if self._does_turn else 0.0
+
     def _find_waits(self) -> Array:
-        waits: Array = np.maximum(np.abs(self._turns) - TUNING.rolling_turn_rad, 0.0) / self._turn_rate
+        turns = _wrap(self.directions + pi * self.is_backward) * self._does_turn
+        waits: Array = np.maximum(np.abs(turns) - TUNING.rolling_turn_rad, 0.0) / self._turn_rate
         return waits
 
 
@@ -138,5 +146,5 @@ def limit_speed(speed: float, limits: Array, *, is_backward: bool) -> float:
     return min(speed, float(limits[AHEAD]))
 
 
-def _wrap(angles: Array) -> Array:
+def _wrap[Angles: (float, Array)](angles: Angles) -> Angles:
     return (angles + pi) % tau - pi

@@ -1,18 +1,19 @@
 """Turns the pose of a located peer into an obstacle, or into the place at which its particles start."""
 
 from cmath import rect
-from math import hypot, isfinite, sqrt
-from typing import NamedTuple
+from math import hypot, inf, isfinite, sqrt
+
+from msgspec import Struct
 
 from dgorl.estimate import PeerEstimate, Status, data_age
 from dgorl.guard.intervention import InterventionCause
-from dgorl.guard.obstacles import Obstacle
+from dgorl.guard.obstacles import Obstacle, find_moments
 from dgorl.guard.particles import Place
 from dgorl.guard.peer_record import PeerRecord, Sighting
 from dgorl.guard.tuning import TUNING
 
 
-class Located(NamedTuple):
+class Located(Struct, frozen=True):
     """A peer in the robot's frame, with its velocity over the ground.
 
     The variances of its position are ``along`` and ``across`` the line of sight, in m².
@@ -64,14 +65,21 @@ def to_obstacle(record: PeerRecord, peer: PeerEstimate, state: Located) -> Obsta
     radius = record.contact + margin + record.blockage_m
     variance = state.across / max(distance * distance, 1e-9)
     velocity = state.velocity if has_direction else 0j
-    cause = InterventionCause.PEER
-    obstacle = Obstacle.at(cause, record.name, distance, radius, ray, variance, velocity, max(approach, 0.0))
-    return obstacle._replace(clearance=max(radius, record.contact + TUNING.detour_gap_m))
+    direction, axis = find_moments(ray, variance)
+    clearance = max(radius, record.contact + TUNING.detour_gap_m)
+    motion = velocity, max(approach, 0.0)
+    return Obstacle(
+        InterventionCause.PEER, record.name, distance, radius, direction, axis, *motion, inf, None, clearance
+    )
 
 
 def to_place(sighting: Sighting | None, origin: complex) -> Place | None:
     """Return where a peer was at the end of its data, along the axes of the robot's odometry and from an ``origin``."""
-    if sighting is None or sighting.peer.pose is None or (state := read_pose(sighting.peer, sighting.twist)) is None:
+    if (
+        sighting is None
+        or sighting.peer.pose is None
+        or (state := read_pose(sighting.peer, sighting.estimate.twist)) is None
+    ):
         return None
     peer = sighting.peer
     heading = rect(1.0, float(sighting.peer.pose[2])) * sighting.heading if peer.status is Status.TRACKED else None

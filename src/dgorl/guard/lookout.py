@@ -14,7 +14,7 @@ from dgorl.guard.boundary import Boundary
 from dgorl.guard.groups.loads import Loads
 from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits
+from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_lowest_limit, find_speed_limits
 from dgorl.guard.peer_list import Caution
 from dgorl.guard.points import Points, find_walls
 from dgorl.guard.response import Response
@@ -60,13 +60,22 @@ class Scene(NamedTuple):
         """The highest one of a detour, in rad/s."""
         return min(TUNING.turn_rate, self.body.turn_rate)
 
+    def allows(self, speed: float) -> bool:
+        """Return whether a speed in m/s is known to be safe in every direction, without a look at each."""
+        if self.points:
+            return False
+        return not self.obstacles or find_lowest_limit(self.obstacles, self._peer_brakes) >= speed
+
+    @property
+    def _peer_brakes(self) -> Brakes:
+        return Brakes(self.brakes.deceleration, self.brakes.reaction_s + self.peer_delay_s)
+
     def find_limits(self, axis: complex, blocked_s: float) -> Array:
         """Return the speeds (K, D) that the obstacles and then the points allow along ``ANGLES`` from an ``axis``."""
-        brakes = Brakes(self.brakes.deceleration, self.brakes.reaction_s + self.peer_delay_s)
         rows = [each.find_limits(self.brakes, axis) for each in self.points]
         if not self.obstacles:
             return np.array(rows)
-        peers = find_speed_limits(self.obstacles, brakes, axis, blocked_s)
+        peers = find_speed_limits(self.obstacles, self._peer_brakes, axis, blocked_s)
         return np.vstack([peers, *rows]) if rows else peers
 
     def explain(self, row: int) -> Intervention:

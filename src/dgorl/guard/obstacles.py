@@ -6,6 +6,7 @@ from statistics import NormalDist
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from dgorl.guard.intervention import Intervention, InterventionCause
@@ -83,8 +84,7 @@ class Obstacle(NamedTuple):
         approach: float = 0.0,
     ) -> Obstacle:
         """Return an obstacle whose bearing is normal around the unit vector ``ray``, with a ``variance`` in rad²."""
-        direction = ray * exp(-variance / 2)
-        return Obstacle(cause, name, distance, radius, direction, ray * ray * exp(-2 * variance), velocity, approach)
+        return Obstacle(cause, name, distance, radius, *find_moments(ray, variance), velocity, approach)
 
     def explain(self) -> Intervention:
         """Return the intervention that this obstacle causes."""
@@ -92,7 +92,12 @@ class Obstacle(NamedTuple):
         return Intervention(self.cause, f"{subject} {abs(self.distance):.2f} m away{self.remark}", self.name)
 
 
-class Brakes(NamedTuple):
+def find_moments(ray: complex, variance: float) -> tuple[complex, complex]:
+    """Return the ``direction`` and the ``axis`` of a bearing that is normal around a unit vector."""
+    return ray * exp(-variance / 2), ray * ray * exp(-2 * variance)
+
+
+class Brakes(Struct, frozen=True):
     """How a robot stops: after ``reaction_s``, and with a ``deceleration`` in m/s²."""
 
     deceleration: float
@@ -119,6 +124,19 @@ def index_of(directions: Array | float) -> NDArray[np.intp]:
     return steps % len(ANGLES)
 
 
+def find_lowest_limit(obstacles: Sequence[Obstacle], brakes: Brakes) -> float:
+    """Return a speed in m/s that all obstacles allow in every direction."""
+    return min([min(_find_closing_speed(each, brakes), _find_top_speed(each, brakes)) for each in obstacles])
+
+
+def _find_closing_speed(obstacle: Obstacle, brakes: Brakes) -> float:
+    return brakes.speed(obstacle.distance - obstacle.radius - brakes.distance(obstacle.approach))
+
+
+def _find_top_speed(obstacle: Obstacle, brakes: Brakes) -> float:
+    return obstacle.top_speed * max(brakes.deceleration, 1.0)
+
+
 def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: complex, blocked_s: float) -> Array:
     """Return the speed (K, D) in m/s that each obstacle allows along ``ANGLES`` from the unit vector ``forward``.
 
@@ -131,7 +149,7 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
         direction = each.direction / forward
         axis = each.axis / (forward * forward)
         depth = each.radius - each.distance
-        allowed = brakes.speed(-depth - brakes.distance(each.approach))
+        allowed = _find_closing_speed(each, brakes)
         retreat = min(max(TUNING.retreat_gain * depth, 0.0), TUNING.largest_retreat)
         creep_cosine = TUNING.creep_cosine + impatience - TUNING.creep_retreat * retreat * abs(direction)
         creep = TUNING.creep_speed
@@ -139,9 +157,7 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
             creep = TUNING.creep_speed if impatience else 0.0
             creep_cosine = min(impatience - retreat, 0.0)
         moments = direction.real, direction.imag, axis.real, axis.imag
-        rows.append(
-            (*moments, allowed + _TINY, retreat, creep, creep_cosine, each.top_speed * max(brakes.deceleration, 1.0))
-        )
+        rows.append((*moments, allowed + _TINY, retreat, creep, creep_cosine, _find_top_speed(each, brakes)))
     table = np.array(rows)
     allowed_speeds, retreats, creeps, creep_cosines, top_speeds = table[:, 4:].T[:, :, None]
     cosine = table[:, :2] @ _TURNS

@@ -13,6 +13,7 @@ from math import hypot, sqrt, tau
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from dgorl.guard.obstacles import SHARES, Vectors
 from dgorl.guard.tuning import TUNING
@@ -55,7 +56,7 @@ class Place(NamedTuple):
     velocity: complex
 
 
-class Evidence(NamedTuple):
+class Evidence(Struct, frozen=True):
     """What is known about a peer in one step."""
 
     twist: tuple[float, float, float] | None
@@ -73,7 +74,7 @@ class Evidence(NamedTuple):
     """The peer's motion since, in its own frame. Without odometry, it is a factor on its velocity."""
 
 
-class Summary(NamedTuple):
+class Summary(Struct, frozen=True):
     """The moments of a peer's particles. ``direction`` and ``axis`` are as in ``Obstacle``."""
 
     distance: float

@@ -2,10 +2,12 @@
 
 from dataclasses import dataclass, field
 from math import hypot, inf
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from dgorl.body import Body
 from dgorl.estimate import Estimate, FreshData, PeerEstimate, ReasonCode, Status, data_age
+from dgorl.guard.blockage import Blockage
 from dgorl.guard.particles import Evidence
 from dgorl.guard.range_history import SAME_TIME_S, RangeHistory
 from dgorl.guard.trail import Trail
@@ -14,7 +16,7 @@ from dgorl.guard.tuning import TUNING
 _SILENCE = Evidence(None, None, 0.0, is_silent=True)
 
 
-class Step(NamedTuple):
+class Step(Struct, frozen=True):
     """One control cycle, in which the robot has made a ``motion`` in meters along its ``trail``."""
 
     estimate: Estimate
@@ -23,18 +25,18 @@ class Step(NamedTuple):
     trail: Trail
 
 
-class Sighting(NamedTuple):
-    """A peer's estimate, whose data ends at ``stamp`` seconds, with the state of the robot's trail at that estimate."""
+class Sighting(Struct, frozen=True):
+    """A peer's entry in an ``estimate``, whose data ends at ``stamp`` seconds, with the state of the trail then."""
 
     peer: PeerEstimate
     stamp: float
     position: complex
     heading: complex
     travel_m: float
-    twist: tuple[float, float, float]
+    estimate: Estimate
 
 
-@dataclass
+@dataclass(slots=True)
 class PeerRecord:
     """Its center is ``contact`` meters from the robot's when they touch. Places are along the robot's trail."""
 
@@ -68,12 +70,16 @@ class PeerRecord:
     """Its speed in m/s when its odometry was last known."""
     is_hanging: bool = False
     """Whether its link only repeats itself although the robots move. The estimator may still believe that link."""
-    is_tag: bool = False
+
+    @property
+    def is_tag(self) -> bool:
+        """Whether it has ever been followed without odometry."""
+        return self.ranges.blockage is not None
 
     @property
     def blockage_m(self) -> float:
         """By how much the body of the person who wears it may lengthen its ranges."""
-        return self.ranges.blockage.excess_m if self.is_tag else 0.0
+        return 0.0 if self.ranges.blockage is None else self.ranges.blockage.excess_m
 
     @property
     def least_distance(self) -> float:
@@ -82,24 +88,28 @@ class PeerRecord:
 
     def take(self, peer: PeerEstimate | None, fresh: FreshData, step: Step) -> None:
         """Take the peer's estimate and its newest measurements."""
+        if peer is not None and peer.measurement_age is not None:
+            self.ranges.blockage = self.ranges.blockage or Blockage()
         self._take_measurements(fresh, step)
-        moved_m = self.unheard_m + abs(step.trail.position - self.ring_center)
-        self.is_hanging = fresh.repeats and self.evidence.is_silent and moved_m > TUNING.contradiction_m
+        self.is_hanging = fresh.repeats and self.evidence.is_silent and self._has_moved(step.trail)
         if self.is_hanging and (step.estimate.stalled or (peer is not None and peer.stalled)):
             self.unheard_m += step.elapsed_s * self.body.speed  # That radio may feign the stall.
         self.is_located = False
         if peer is not None:
             self._take_pose(peer, step)
 
+    def _has_moved(self, trail: Trail) -> bool:
+        """Return whether the two robots have moved too far for their last range to hold."""
+        return self.unheard_m + abs(trail.position - self.ring_center) > TUNING.contradiction_m
+
     def _take_pose(self, peer: PeerEstimate, step: Step) -> None:
-        self.is_tag |= peer.measurement_age is not None
         age = data_age(peer)
         has_status = peer.status is Status.TRACKED or peer.status is Status.POSITION
         is_recent = age < TUNING.oldest_peer_odometry_s
         self.is_located = has_status and is_recent and peer.pose is not None and not self.is_hanging
         trail = step.trail
         end = step.estimate.stamp - age
-        seen = Sighting(peer, end, trail.position, trail.heading, trail.travel_m, step.estimate.twist)
+        seen = Sighting(peer, end, trail.position, trail.heading, trail.travel_m, step.estimate)
         if self.is_located and (self.location is None or end > self.location.stamp + SAME_TIME_S):
             self.location = seen
         if peer.reason_code is ReasonCode.OUTSIDE_NEIGHBORHOOD:  # It is not silent, but only not estimated.
@@ -133,9 +143,11 @@ class PeerRecord:
             if twist is None:
                 late_motion = complex(late_s * speed_share)
                 self.unheard_m = late_s * speed_share * self.body.speed
-            else:
+            elif late_s:
                 motion, self.unheard_m = self.trail.since(now - late_s)
                 late_motion = motion / self.trail.heading
+            else:
+                self.unheard_m = 0.0
             self.late_m = own_m + self.unheard_m if late_s else 0.0
             self.late_center = -own_motion if late_s else 0j
             self.ring_center = step.trail.position - own_motion

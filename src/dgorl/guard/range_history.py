@@ -1,7 +1,6 @@
 """The ranges to one peer, without single outliers and without the sudden excess that a reflection adds."""
 
 from collections import deque
-from itertools import chain, repeat
 from math import exp, inf, isfinite
 
 from dgorl.estimate import FreshData
@@ -23,7 +22,8 @@ class RangeHistory:
         """The time of the newest range in seconds."""
         self.heard_at = -inf
         """The time at which it arrived."""
-        self.blockage = Blockage()
+        self.blockage: Blockage | None = None
+        """Only a tag has one."""
         self.distance = inf
         """In meters."""
         self._last: deque[float] = deque(maxlen=3)
@@ -46,19 +46,21 @@ class RangeHistory:
         self.travel_m += travel_m
         self._lowest -= travel_m
         self._highest += travel_m
-        self._excess *= exp(-elapsed_s / TUNING.excess_s)
+        if self._excess:
+            self._excess *= exp(-elapsed_s / TUNING.excess_s)
 
     def take(self, fresh: FreshData, now: float) -> float | None:
         """Take the fresh data of ``now`` seconds. Return the corrected mean of the new ones, if any."""
+        since = self.stamp + SAME_TIME_S
         total = 0.0
         count = 0
-        since = self.stamp + SAME_TIME_S
-        for (age, distance), antennas in zip(fresh.ranges, chain(fresh.antennas, repeat(0)), strict=False):
+        for index, (age, distance) in enumerate(fresh.ranges):
             if now - age > since and isfinite(distance):
                 if now - age - self.stamp > TUNING.silence_s:
                     self._last.clear()
                 self._last.append(distance)
-                self.blockage.add(antennas, distance)
+                if self.blockage is not None:
+                    self.blockage.add(fresh.antennas[index] if index < len(fresh.antennas) else 0, distance)
                 self.stamp = now - age
                 self.heard_at = now
                 total += distance

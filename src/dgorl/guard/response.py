@@ -3,13 +3,11 @@
 from bisect import bisect_right
 from math import exp, inf
 
-import numpy as np
-
 from dgorl.estimate import Estimate
 from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
 
-_DELAYS = np.arange(21) / 10
+_DELAYS = [tenths / 10 for tenths in range(21)]
 """The delays in seconds that are compared."""
 _STANDING = 0.02
 """A slower base stands, in m/s."""
@@ -30,8 +28,8 @@ class Latency:
         self._commands = [0j]
         self._turn_rates = [0.0]
         self._measured_at: float | None = None
-        self._velocities = np.zeros(len(_DELAYS), complex)
-        self._costs = np.where(TUNING.assumed_latency_s + 1e-6 < _DELAYS, 2 * TUNING.latency_evidence, 0.0)
+        self._velocities = [0j] * len(_DELAYS)
+        self._costs = [2 * TUNING.latency_evidence * (each > TUNING.assumed_latency_s + 1e-6) for each in _DELAYS]
 
     @property
     def excess_s(self) -> float:
@@ -73,19 +71,37 @@ class Latency:
             return
         self._measured_at = stamp
         if before is None:
-            self._velocities[:] = velocity
+            self._velocities = [velocity] * len(_DELAYS)
             return
         elapsed_s = stamp - before
-        indices = np.searchsorted(self._stamps, stamp - elapsed_s / 2 - _DELAYS, "right") - 1
-        change = np.array(self._commands)[indices] - self._velocities
-        change *= np.minimum(acceleration * elapsed_s / (np.abs(change) + 1e-9), 1.0)
-        errors = np.abs(self._velocities + change / 2 - velocity) ** 2
-        self._velocities += change
+        earlier = self._velocities
+        self._velocities = self._follow(stamp - elapsed_s / 2, acceleration * elapsed_s)
         # A base that stands may be blocked, and a steady one fits every delay.
-        if abs(velocity) > _STANDING and np.ptp(errors) > _STANDING**2:
-            self._costs = self._costs * exp(-elapsed_s / TUNING.latency_memory_s) + errors * elapsed_s
-            fits = self._costs <= TUNING.latency_tolerance * self._costs.min() + TUNING.latency_evidence
-            self.seconds = float(_DELAYS[fits][-1])
+        if abs(velocity) <= _STANDING or earlier.count(earlier[0]) == self._velocities.count(earlier[0]) == len(
+            earlier
+        ):
+            return
+        errors = [abs((one + other) / 2 - velocity) ** 2 for one, other in zip(earlier, self._velocities, strict=True)]
+        if max(errors) - min(errors) > _STANDING**2:
+            kept = exp(-elapsed_s / TUNING.latency_memory_s)
+            self._costs = [cost * kept + error * elapsed_s for cost, error in zip(self._costs, errors, strict=True)]
+            highest = TUNING.latency_tolerance * min(self._costs) + TUNING.latency_evidence
+            self.seconds = max(delay for delay, cost in zip(_DELAYS, self._costs, strict=True) if cost <= highest)
+
+    def _follow(self, stamp: float, largest_change: float) -> list[complex]:
+        """Return the velocity of each base after it has followed its command of a time, by up to so many m/s."""
+        stamps = self._stamps
+        commands = self._commands
+        if stamps[-1] <= stamp - _DELAYS[-1] and self._velocities.count(commands[-1]) == len(_DELAYS):
+            return self._velocities
+        followed = []
+        for delay, velocity in zip(_DELAYS, self._velocities, strict=True):
+            command = commands[bisect_right(stamps, stamp - delay) - 1]
+            size = abs(command - velocity)
+            followed.append(
+                command if size <= largest_change else velocity + (command - velocity) * largest_change / size
+            )
+        return followed
 
 
 class DeadBand:

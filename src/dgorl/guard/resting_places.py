@@ -38,19 +38,16 @@ class RestingPlaces:
 
     def take(self, record: PeerRecord, estimate: Estimate, elapsed_s: float) -> Points | None:
         """Take a peer's newest record. Return its place as an obstacle, if it rests at one that is still known."""
+        if self._farthest_m < record.ranges.distance < inf:
+            self._farthest_m = record.ranges.distance
+        if record.is_located or record.location is None or record.is_tag or not self._rests(record):
+            return None
         own = estimate.team_pose
-        name = record.name
-        if record.ranges.distance < inf:
-            self._farthest_m = max(self._farthest_m, record.ranges.distance)
-        if own is None or record.location is None or record.is_tag:
+        if own is None or (own_then := record.location.estimate.team_pose) is None:
             return None
-        place = self._places.get(name)
-        if record.is_located:
-            if record.location.peer is estimate.peers.get(name):
-                self._places[name] = _Place(record.location, own)
-            return None
-        if place is None or place.sighting is not record.location or not self._rests(record):
-            return None
+        place = self._places.get(record.name)
+        if place is None or place.sighting is not record.location:
+            place = self._places[record.name] = _Place(record.location, own_then)
         if (own.frame, own.jumps) != (place.own.frame, place.own.jumps) or place.waited_s > TUNING.longest_wait_s:
             return None
         found = _locate(place, record, estimate, own)

@@ -10,7 +10,7 @@ import numpy as np
 from dgorl.estimate import Estimate, PeerEstimate
 from dgorl.guard.heights import find_passing_room
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.located import is_precise, read_pose, to_obstacle, to_place
+from dgorl.guard.located import Located, is_precise, read_pose, to_obstacle, to_place
 from dgorl.guard.obstacles import Brakes, Obstacle, Vectors
 from dgorl.guard.particles import Particles, Place, Summary
 from dgorl.guard.peer_list import Caution, Contact, PeerList, is_far
@@ -21,7 +21,7 @@ from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
 
 
-@dataclass
+@dataclass(slots=True)
 class _Watch:
     """How a peer's pose and its particles agree with its ranges."""
 
@@ -64,8 +64,8 @@ class Surroundings:
             peer = estimate.peers.get(name)
             reach_m = record.contact + beyond_m + record.late_m + record.blockage_m
             located = self._locate(record, peer, estimate) if peer is not None and record.is_located else None
-            if located is not None and located.distance < reach_m:
-                obstacles.append(located)
+            if peer is not None and located is not None and abs(located.position) < reach_m:
+                obstacles.append(to_obstacle(record, peer, located))
             self._start_or_drop(record, now, reach_m, is_located=located is not None)
             resting = self._resting_places.take(record, estimate, step.elapsed_s)
             if resting is not None:
@@ -113,8 +113,8 @@ class Surroundings:
         doubts = np.full(len(positions), record.contact + tail_m)
         return Points(InterventionCause.SILENT_PEER, positions, 0.0, doubts, record.name)
 
-    def _locate(self, record: PeerRecord, peer: PeerEstimate, estimate: Estimate) -> Obstacle | None:
-        """Return a peer as an obstacle at its pose, unless that is unusable. Note whether its ranges contradict it."""
+    def _locate(self, record: PeerRecord, peer: PeerEstimate, estimate: Estimate) -> Located | None:
+        """Return the state of a peer, unless its pose is unusable. Note whether its ranges contradict it."""
         if (state := read_pose(peer, estimate.twist)) is None:
             return None
         evidence = record.evidence
@@ -125,7 +125,7 @@ class Surroundings:
             # Very late ranges would contradict a wrong pose too late.
             if watch.misfit_m > TUNING.contradiction_m or evidence.late_s > TUNING.oldest_estimate_s:
                 watch.doubted_until = estimate.stamp + TUNING.doubt_s
-        return to_obstacle(record, peer, state) if evidence.is_silent or is_precise(peer, state) else None
+        return state if evidence.is_silent or is_precise(peer, state) else None
 
     def _start_or_drop(self, record: PeerRecord, now: float, reach_m: float, *, is_located: bool) -> None:
         """Give particles to a peer that needs them, and take them from one that does not."""
@@ -191,8 +191,8 @@ class Surroundings:
         radius = contact + TUNING.range_margin_m
         cause = InterventionCause.UNLOCATED_PEER
         samples = partial(self._sample, name, max(distance, record.contact + TUNING.range_sigma_m))
-        unlocated = Obstacle(cause, name, distance, radius, direction, axis, velocity, summary.approach, top_speed)
-        return unlocated._replace(samples=samples, clearance=radius + TUNING.passing_gap_m)
+        motion = velocity, summary.approach, top_speed
+        return Obstacle(cause, name, distance, radius, direction, axis, *motion, samples, radius + TUNING.passing_gap_m)
 
     def _sample(self, name: str, distance: float | None) -> tuple[Vectors, Vectors]:
         """Return samples of a peer's particles in the robot's frame, at the ``distance`` of its ranges if given."""

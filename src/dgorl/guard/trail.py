@@ -20,7 +20,8 @@ class Trail:
         self.heading = 1 + 0j
         self.travel_m = 0.0
         self._stamps: list[float] = []
-        self._states: list[tuple[complex, float]] = []
+        self._positions: list[complex] = []
+        self._travels: list[float] = []
 
     def integrate(self, now: float, twist: Twist, elapsed_s: float) -> complex:
         """Follow a twist for the time until ``now`` seconds, and return that motion."""
@@ -40,8 +41,7 @@ class Trail:
     def since(self, stamp: float) -> tuple[complex, float]:
         """Return the motion and the length of the path in meters since the first step at or after ``stamp`` seconds."""
         index = min(bisect_left(self._stamps, stamp - 1e-3), len(self._stamps) - 1)
-        position, travel_m = self._states[index]
-        return self.position - position, self.travel_m - travel_m
+        return self.position - self._positions[index], self.travel_m - self._travels[index]
 
     def _advance(self, now: float, motion: complex, heading: complex) -> None:
         self.position += motion
@@ -50,7 +50,8 @@ class Trail:
         if now > self.now:
             self.now = now
             self._stamps.append(now)
-            self._states.append((self.position, self.travel_m))
+            self._positions.append(self.position)
+            self._travels.append(self.travel_m)
         if self._stamps[0] < now - 2 * _KEPT_S:
             outdated = bisect_left(self._stamps, now - _KEPT_S)
-            del self._stamps[:outdated], self._states[:outdated]
+            del self._stamps[:outdated], self._positions[:outdated], self._travels[:outdated]
