@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 import dgorl as package
+from dgorl.cli.main import main
 from dgorl.configuration import Configuration, merge, supplied_settings
 from dgorl.io.text import as_dict
 from dgorl.logs.formats import read
@@ -74,12 +75,35 @@ def test_an_unknown_command_suggests_the_closest_match(dgorl: Dgorl) -> None:
 
 
 def test_the_config_template_lists_and_explains_every_default(dgorl: Dgorl) -> None:
-    text = dgorl("config").stdout
+    text = dgorl("config", "--research").stdout
     assert supplied_settings(merge(Configuration(), yaml.safe_load(text) or {}, "config")) == {}
     assert yaml.safe_load(re.sub(r"(?m)^( *)# ", r"\1", text)) == as_dict(Configuration())
     for above, line in pairwise(text.splitlines()):
         assert above.lstrip().startswith("## ") or not line.lstrip().startswith("# "), line
     assert json.loads(dgorl("config", "--json").stdout) == as_dict(Configuration())
+
+
+def test_the_config_template_leaves_out_only_the_research_settings(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["config"]) == 0
+    text = capsys.readouterr().out
+    expected = as_dict(Configuration())
+    for name in ("window", "candidates", "solver", "distribution", "optimize", "limits"):
+        del expected[name]
+    for section in ("radio", "ranging", "bearings"):
+        del expected[section]["kernel"], expected[section]["width"]
+    assert yaml.safe_load(re.sub(r"(?m)^( *)# ", r"\1", text)) == expected
+    assert "dgorl config --research" in text
+
+
+@pytest.mark.parametrize("flags", [[], ["--research"]])
+def test_the_doctor_names_research_packages_only_on_request(
+    flags: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    main(["doctor", "--json", *flags])
+    subjects = {finding["what"].split()[0] for finding in json.loads(capsys.readouterr().out)["findings"]}
+    research = {"g2opy", "gtsam", "pyarrow", "distributed"}
+    assert "matplotlib" in subjects
+    assert subjects & research == (research if flags else set())
 
 
 @pytest.mark.long

@@ -18,7 +18,7 @@ def test_help_is_for_users(help_of: Help, command: str) -> None:
 
 
 def test_comments_of_the_configuration_are_for_users(dgorl: Dgorl) -> None:
-    assert INTERNAL.findall(dgorl("config").stdout) == []
+    assert INTERNAL.findall(dgorl("config", "--research").stdout) == []
 
 
 @pytest.mark.long

@@ -23,7 +23,7 @@ GROUPS = {
         "calibrate": "Fit sensor parameters to a log, or a radio model to a table.",
         "survey": "Find the positions of your anchors from one drive among them.",
         "convert": "Convert a log to another format.",
-        "config": "Print a configuration template with all settings and their defaults.",
+        "config": "Print a configuration template with the settings and their defaults.",
     },
     "Live robots": {
         "keys": "Create a robot's signing key, and print the public key for team.yaml.",

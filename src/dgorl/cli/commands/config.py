@@ -1,8 +1,9 @@
-"""Print a configuration template that lists every setting with its default, meaning and unit. All settings are
+"""Print a configuration template that lists the settings with their defaults, meanings and units. All of them are
 commented out, so the unchanged file gives the same results as no file.
 
 Examples:
   dgorl config > mine.yaml
+  dgorl config --research
   dgorl config --json
 """
 
@@ -10,7 +11,7 @@ import dataclasses
 import inspect
 import json
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -26,6 +27,9 @@ HEADER = """\
 ## To set it, remove the "# " before it. Leave the others commented out: a setting in this file
 ## overrides the log's own value, and DGORL treats it as a known property of your sensors even if
 ## it equals the default."""
+RESEARCH_SETTINGS = ("window", "candidates", "solver", "distribution", "optimize", "limits", "kernel", "width")
+"""The names of the settings that compare methods or tune only the factor graphs, in whichever section they stand."""
+RESEARCH_HINT = "\n## `dgorl config --research` also lists the settings that compare methods."
 
 
 @dataclass(frozen=True)
@@ -33,20 +37,29 @@ class Options:
     """The options of ``dgorl config``."""
 
     json: bool = False
-    """Print the defaults as one JSON object, for programs to read. Unlike the template, it sets every value if it is
+    """Print all defaults as one JSON object, for programs to read. Unlike the template, it sets every value if it is
     passed to --config."""
+    research: bool = False
+    """Also list the settings that compare methods or tune only the factor graphs. A robot team rarely needs them."""
 
 
 def main(options: Options) -> None:
     """Print the configuration template, or the default settings as JSON."""
     defaults = Configuration()
-    print(json.dumps(as_dict(defaults)) if options.json else "\n".join([HEADER, *template_lines(defaults)]))
+    if options.json:
+        print(json.dumps(as_dict(defaults)))
+    elif options.research:
+        print(HEADER, *template_lines(defaults), sep="\n")
+    else:
+        print(HEADER, *template_lines(defaults, omitted=RESEARCH_SETTINGS), RESEARCH_HINT, sep="\n")
 
 
-def template_lines(settings: Any, indent: str = "") -> Iterator[str]:
+def template_lines(settings: Any, indent: str = "", omitted: Collection[str] = ()) -> Iterator[str]:
     """Yield the YAML lines of a settings dataclass, with each setting commented out below its description."""
     descriptions = field_docstrings(type(settings))
     for field in dataclasses.fields(settings):
+        if field.name in omitted:
+            continue
         value = getattr(settings, field.name)
         if not indent:
             yield ""
@@ -54,7 +67,7 @@ def template_lines(settings: Any, indent: str = "") -> Iterator[str]:
             yield from _description_lines((inspect.getdoc(value) or "").partition("\n\n")[0], indent)
             # A section without settings overrides nothing, so it need not be commented out.
             yield f"{indent}{field.name}:"
-            yield from template_lines(value, f"{indent}  ")
+            yield from template_lines(value, f"{indent}  ", omitted)
         else:
             yield from _description_lines(descriptions.get(field.name, ""), indent)
             yield f"{indent}# {field.name}: {json.dumps(as_dict(value), ensure_ascii=False)}"  # JSON is valid YAML.

@@ -80,6 +80,8 @@ class Options:
     """Check only the data up to this time. A time of day without a zone is in this machine's zone."""
     key: File = None
     """Private key of a robot or a watcher, for a team with keys (default: its NAME.key beside the team file)."""
+    research: bool = False
+    """Also check the packages that compare methods, such as GTSAM and g2o."""
 
 
 def main(options: Options) -> None:
@@ -152,7 +154,8 @@ def _verdict(counts: Counter[Level], findings: Sequence[Finding]) -> str:
 
 def examine(options: Options) -> Iterator[Finding]:
     """Run the checks that the options ask for. The installation is always checked."""
-    yield from installation(with_optional=options.team is None and options.journal is None)
+    is_live = options.team is not None or options.journal is not None
+    yield from installation(with_optional=not is_live, with_research=options.research)
     if options.log is not None:
         yield from _log(options.log, options)
     if options.journal is not None:

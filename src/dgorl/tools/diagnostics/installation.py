@@ -13,14 +13,15 @@ from dgorl.findings import Finding, note, ok, problem
 
 AREA = "install"
 REQUIRED = ("numpy", "scipy", "PyYAML", "msgspec", "eclipse-zenoh", "cryptography", "tyro", "rich")
-OPTIONAL = {
-    "matplotlib": "pictures",
+OPTIONAL = {"matplotlib": "pictures"}
+"""The purpose of each optional package, by module name."""
+RESEARCH = {
     "g2opy": "the solver g2o",
     "gtsam": "the solver gtsam and the baseline gtsam-fixed-lag",
     "pyarrow": "tables of `dgorl paper`",
     "distributed": "trials of `dgorl paper` on several machines",
 }
-"""The purpose of each optional package, by module name."""
+"""The same for the packages that only compare methods."""
 DESCRIPTORS = 256
 """The number of open files that is sufficient for an agent."""
 TOLERANCE = 0.01
@@ -30,11 +31,12 @@ Even exact measurements leave millimeters, because the tracker's mean also cover
 """
 
 
-def installation(*, with_optional: bool = True) -> Iterator[Finding]:
+def installation(*, with_optional: bool = True, with_research: bool = False) -> Iterator[Finding]:
     """Check the compiled core, the installed packages and the system limits. A live team needs no optional package."""
     yield _core()
     yield from _versions()
-    for module, use in OPTIONAL.items() if with_optional else ():
+    packages = (OPTIONAL if with_optional else {}) | (RESEARCH if with_research else {})
+    for module, use in packages.items():
         if find_spec(module) is None:
             yield note(AREA, f"{module} is not installed: {use} will not work", pip_install(module))
         else:
