@@ -127,13 +127,13 @@ nav:
       - method/expansion.md
       - method/optimization.md
       - method/tracking.md
+      - method/tracker.md
       - method/world.md
       - method/integrity.md
       - method/pipeline.md
       - method/output.md
       - method/maneuvers.md
-      - tracker.md
-      - live-protocol.md
+      - method/live-protocol.md
       - method/constants.md
   - Results:
       - results.md

@@ -1,17 +1,32 @@
 """Write the tables that follow from the code into the pages, so that they can be read in the repository too."""
 
 import re
-from collections.abc import Iterable, Iterator
+import runpy
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from pathlib import Path
 
+from dgorl.body import Body
+from dgorl.configuration import Correction
+from dgorl.drive_permit import Permit
+from dgorl.estimate import TeamFrameStatus, WorldVerdict
 from dgorl.estimator.integrity.event_codes import Scope
 from dgorl.estimator.integrity.verdicts import TABLE
 from dgorl.estimator.output.world_verdict import WITHHOLDINGS
+from dgorl.findings import Code
+from dgorl.guard.groups.group import Group
 from dgorl.io import size_limits
+from dgorl.live.ros2.map_outputs import TransformSource
 from dgorl.logs import columns, layouts
+from dgorl.simulation.loop_world import World
+from dgorl.tools.plotting.page.event_words import NUMBERS, WORDINGS
+from dgorl.tools.smoothing.survey.result import Anchor
 
 DOCS = Path(__file__).parents[1]
-PAGES = (*DOCS.glob("reference/*.md"), *DOCS.glob("method/*.md"))
+PAGES = (*DOCS.glob("reference/*.md"), *DOCS.glob("method/*.md"), DOCS / "guide" / "recover.md")
+DOCSTRINGS = runpy.run_path(str(DOCS / "tools" / "docstring_tables.py"))
+STORED_ONLY = ("unknown_aisle", "short_path")
+"""The codes of events that the estimator does not write."""
 MARKED = re.compile(r"(<!-- begin table: (\w+) -->\n).*?(<!-- end table -->)", re.DOTALL)
 EXPLAINED_COLUMNS = re.compile(r"sigma|theta|d?y|q[yzw]|c[xyt]{2}|\w+_covariance\w+")
 """The columns whose other names the manual gives as a rule."""
@@ -69,7 +84,60 @@ def verdict_rows() -> Iterator[tuple[str, ...]]:
         yield row.text, *(f"`{each}`" if each else "–" for each in statuses), given_up
 
 
-TABLES = {"columns": column_rows, "limits": limit_rows, "verdicts": verdict_rows}
+def event_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the kinds of events with their causes and results, in the words of the report."""
+    yield "Column", "Code", "Meaning"
+    for kind, wording in WORDINGS.items():
+        sentence = wording.sentence.format(each="The robot", cause="*cause*", result="*result*")
+        yield "**`kind`**", f"**`{kind}`**", sentence
+        first = next(other for other, each in WORDINGS.items() if each.causes == wording.causes)
+        if first != kind:
+            yield "`cause`", "", f"The causes are those of `{first}`."
+        for column, codes in (("cause", wording.causes if first == kind else {}), ("result", wording.results)):
+            yield from ((f"`{column}`", f"`{code}`", words) for code, words in codes.items() if code not in STORED_ONLY)
+
+
+def number_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the numbers of events, in the words of the report."""
+    yield "Number", "Reads as"
+    yield from ((f"`{name}`", words.format("…")) for name, words in NUMBERS.items())
+
+
+def correction_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the keys of a correction, as the reference of all settings would list them."""
+    header, _, *rows = runpy.run_path(str(DOCS / "tools" / "reference.py"))["setting_rows"](Correction())
+    yield from (tuple(line[2:-2].split(" | ")) for line in (header, *rows))
+
+
+def finding_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the codes of findings in one cell."""
+    yield ("Codes",)
+    yield (as_code(sorted(Code)),)
+
+
+TABLES: dict[str, Callable[[], Iterator[tuple[str, ...]]]] = {
+    "anchor": partial(DOCSTRINGS["list_fields"], "Key of an anchor", Anchor),
+    "body": partial(DOCSTRINGS["list_fields"], "Key", Body),
+    "calibration": DOCSTRINGS["list_calibration_parameters"],
+    "closed_loop": partial(DOCSTRINGS["list_arguments"], World),
+    "columns": column_rows,
+    "corrections": correction_rows,
+    "event_numbers": number_rows,
+    "events": event_rows,
+    "findings": finding_rows,
+    "group": partial(DOCSTRINGS["list_arguments"], Group),
+    "limits": limit_rows,
+    "line": DOCSTRINGS["list_line_keys"],
+    "peer": DOCSTRINGS["list_peer_fields"],
+    "permit": partial(DOCSTRINGS["list_fields"], "Field", Permit),
+    "reason_codes": DOCSTRINGS["list_reason_codes"],
+    "stop_reasons": DOCSTRINGS["list_stop_reasons"],
+    "team_frame_status": partial(DOCSTRINGS["list_members"], "team_frame_status", TeamFrameStatus),
+    "transform_source": partial(DOCSTRINGS["list_members"], "source", TransformSource),
+    "troubles": DOCSTRINGS["list_troubles"],
+    "verdict": partial(DOCSTRINGS["list_fields"], "Field", WorldVerdict),
+    "verdicts": verdict_rows,
+}
 
 
 def fill_tables(text: str) -> str:

@@ -8,21 +8,73 @@ HARMLESS_SPEED = 0.15
 
 
 class StopReason(StrEnum):
-    """Why a robot must not drive."""
+    """Why a robot must not drive. The docstring of each member gives the cause, and then the remedy."""
 
     NONE = "none"
+    """The robot may drive.
+
+    Nothing is needed.
+    """
     CARRIED = "carried"
+    """The robot has been reported as carried, or has noticed a lift.
+
+    Put it down, and report ``moved``.
+    """
     MOVED = "moved"
+    """It was moved by hand, and has no new pose yet.
+
+    Set its pose, or report its dock.
+    """
     LATE = "late"
+    """The next estimate is more than 5 s overdue.
+
+    Read the log of its agent, and lower the load of its computer.
+    """
     NO_POSE = "no_pose"
+    """It has no world pose, or the ranges contradict its odometry.
+
+    Report ``moved``, and set its pose.
+    """
     FIX_DISPUTED = "fix_disputed"
+    """Fixes and the team contradict each other, and nothing shows which side is right.
+
+    Set the pose of the robot with AMCL, which ``reason`` names. That reaches both AMCL and DGORL, and the team follows.
+    """
     UNCERTAIN = "uncertain"
+    """The σ of its position exceeds ``max_sigma``, or its heading is unknown.
+
+    Only set its pose. Among anchors or located peers, half a meter of driving by hand helps too.
+    """
     UNCONFIRMED = "unconfirmed"
+    """It has restarted or has its pose from a fix, and the ranges do not agree with that pose yet.
+
+    That usually passes within seconds. Otherwise report ``moved``, set its pose, and check the poses of its peers too.
+    """
     POSE_DISPUTED = "pose_disputed"
+    """An operator's pose contradicts a pose that has independent evidence.
+
+    If you are sure, set the same pose again. Otherwise set the right one.
+    """
     MAP_DISPUTED = "map_disputed"
+    """The fixes or the anchors lead the robot through wall after wall.
+
+    Check that they use the site map of the team file, and then set the pose of the robot with AMCL.
+    """
     TRANSFORM_PENDING = "transform_pending"
+    """The pose was corrected by more than 0.5 m or 0.25 rad, and TF still applies the old transform.
+
+    Wait until the ``transform_tolerance`` has passed, which is a second by default.
+    """
     SMALL_MARGIN = "small_margin"
+    """With ``small_margin:=stop``, the passage is too narrow for its pose.
+
+    Drive it through by hand.
+    """
     CLOSE_PEER = "close_peer"
+    """A range is short, but that peer or tag has no pose so close.
+
+    Clear the robot's path, because it creeps on after some seconds. Set that peer's pose.
+    """
 
 
 EXPLANATIONS = {
@@ -44,16 +96,20 @@ class Permit:
     stop_reason: StopReason
     """It is ``none`` while the robot may drive."""
     reason: str
+    """The cause of a stop and its remedy, in words."""
     speed_limit: float | None
-    """In m/s, or None without a limit."""
+    """The highest allowed speed in m/s, or None without a limit."""
     valid_until: float
-    """The time in seconds at which the permit ends if no other has followed."""
+    """The time in seconds at which the permit ends if no other has followed.
+
+    It allows for an update that is 5 s late, so also stop when the estimates end.
+    """
     margin: float | None
     """The margin to the walls, from 0 to 99, or None without a site map."""
     close_peers: tuple[str, ...]
     """The peers whose ranges are short although they are not located that close. They need no world pose."""
     has_world_frame: bool = True
-    """Whether the team has a world frame. Without one there is no world pose to drive on, so ``may_drive`` is false."""
+    """Whether the team has a world frame. Without one, ``stop_reason`` is ``no_pose``, and ``may_drive`` is false."""
 
     @property
     def may_drive(self) -> bool:

@@ -37,68 +37,275 @@ class ReasonCode(StrEnum):
     """
 
     NONE = "none"
+    """Nothing is missing.
+
+    The status is ``tracked``.
+    """
     NO_DATA = "no_data"
+    """Nothing has been received from the peer.
+
+    The status is ``isolated``.
+    """
     NO_ODOMETRY = "no_odometry"
+    """The peer is measured, but has sent no odometry. Send it, or declare a tag.
+
+    The status is ``isolated``.
+    """
     NO_OWN_ODOMETRY = "no_own_odometry"
+    """The ego has no odometry.
+
+    The status is ``isolated``.
+    """
     ODOMETRY_TIMEOUT = "odometry_timeout"
+    """The peer's odometry has stopped arriving.
+
+    The status is ``isolated``.
+    """
     ODOMETRY_TOO_FAST = "odometry_too_fast"
+    """Odometry is over five times faster than the limits under ``motion``, and is rejected.
+
+    The status is ``isolated``.
+    """
     CLOCK_UNKNOWN = "clock_unknown"
+    """A clock offset has not been estimated yet.
+
+    The status is ``isolated``.
+    """
     CLOCK_MISMATCH = "clock_mismatch"
+    """A robot's odometry and ranges are on different clocks.
+
+    The status is ``isolated``.
+    """
     NOT_LINKED = "not_linked"
+    """No measurement of the last 30 s connects the two robots, even through others, and there is no dead-reckoned pose.
+
+    The status is ``isolated``.
+    """
     OUTSIDE_NEIGHBORHOOD = "outside_neighborhood"
+    """The peer is not among the robots that the ego estimates. Raise ``neighbourhood``, or use ``dgorl.chain``.
+
+    The status is ``isolated``.
+    """
     TOO_FEW_MEASUREMENTS = "too_few_measurements"
+    """The search has not started.
+
+    The status is ``ambiguous``.
+    """
     NO_MOTION = "no_motion"
+    """No robot has moved.
+
+    The status is ``ambiguous``.
+    """
     COLLINEAR_ANTENNAS = "collinear_antennas"
+    """No robot has moved, and antennas on one line leave two sides.
+
+    The status is ``ambiguous``.
+    """
     NO_RELATIVE_MOTION = "no_relative_motion"
+    """The robots drive in a rigid formation.
+
+    The status is ``ambiguous``.
+    """
     STRAIGHT_MOTION = "straight_motion"
+    """Every robot has driven straight, so the mirror image fits too.
+
+    The status is ``ambiguous``.
+    """
     NOISY_ODOMETRY = "noisy_odometry"
+    """The odometry is too uncertain to show the turns.
+
+    The status is ``ambiguous``.
+    """
     STATIONARY_ROBOT = "stationary_robot"
+    """The mirror image fits while one robot is stationary.
+
+    The status is ``ambiguous``.
+    """
     PATH_LOSS_UNKNOWN = "path_loss_unknown"
+    """Only RSSI links the robots, and its model is still being estimated.
+
+    The status is ``ambiguous``.
+    """
     CLOSE_PASS = "close_pass"
+    """Two robots have passed each other, and the side is not known.
+
+    The status is ``ambiguous``.
+    """
     SEVERAL_HYPOTHESES = "several_hypotheses"
+    """Several poses fit.
+
+    The status is ``ambiguous``.
+    """
     UNCONFIRMED = "unconfirmed"
+    """The search has found one pose that fits, but has not accepted it yet.
+
+    The status is ``ambiguous``.
+    """
     INCONSISTENT = "inconsistent"
+    """A robot is excluded, because no pose explains its recent data. Check its sensors with ``dgorl doctor``.
+
+    The status is ``ambiguous``.
+    """
     POSITION_UNCERTAIN = "position_uncertain"
+    """The position is too uncertain.
+
+    The status is ``unobservable``.
+    """
     HEADING_UNCERTAIN = "heading_uncertain"
+    """The heading is too uncertain.
+
+    The status is ``position``.
+    """
     HEADING_UNOBSERVABLE = "heading_unobservable"
+    """A robot is stationary, so its heading is unknown. If that is the ego, the status is ``unobservable``.
+
+    The status is ``position``.
+    """
     HEADING_OUTDATED = "heading_outdated"
+    """The peer may have turned since its last odometry. After 1 s, its position comes from its ranges, as for a tag.
+
+    The status is ``position``.
+    """
     BEACON = "beacon"
+    """A beacon has no heading.
+
+    The status is ``position``.
+    """
     INTERNAL_ERROR = "internal_error"
+    """The estimator has failed for this robot, and searches for it again. Report it, with the log or journal.
+
+    The status is ``isolated``.
+    """
     SUSPECTED = "suspected"
+    """A robot is set aside, because its latest measurements contradict its odometry. That ends within 10 s.
+
+    The status is ``unobservable``.
+    """
     MODEL_MISMATCH = "model_mismatch"
+    """The measurements contradict the sensor models, so the covariance is more than doubled. The peer may still be
+    ``tracked``. Run ``dgorl doctor``.
+
+    The status is any that has a pose.
+    """
     OWN_ODOMETRY_LATE = "own_odometry_late"
+    """The ego's own odometry is late or frozen. A near peer may still have ``position``.
+
+    The status is ``unobservable``.
+    """
     PREDICTION_CONTRADICTED = "prediction_contradicted"
+    """The peer has no odometry, and measurements rule out its predicted position.
+
+    The status is ``unobservable``.
+    """
     TAG = "tag"
+    """The peer is located by its radio alone, which gives no heading.
+
+    The status is ``position``.
+    """
     ONE_ANTENNA = "one_antenna"
+    """Only one antenna measures a tag, which leaves a ring.
+
+    The status is ``ambiguous``.
+    """
     FLIP_AMBIGUITY = "flip_ambiguity"
+    """The mirror image of a tag fits too.
+
+    The status is ``ambiguous``.
+    """
     NOT_MEASURED = "not_measured"
+    """No robot or beacon measures a tag.
+
+    The status is ``isolated``.
+    """
     OBSERVERS_NOT_LOCATED = "observers_not_located"
+    """The robots or beacons that measure a tag are not located yet, or do not fix its position.
+
+    The status is ``ambiguous``.
+    """
     NO_RANGES = "no_ranges"
+    """A tag has only bearings or RSSI.
+
+    The status is ``ambiguous``.
+    """
     TAG_TOO_FAST = "tag_too_fast"
+    """The ranges of a tag change faster than its ``maximum_speed`` allows.
+
+    The status is ``unobservable``.
+    """
     ANCHOR_MISMATCH = "anchor_mismatch"
+    """The ranges of a tag contradict the positions of the anchors, and fewer than four others confirm its position. Run
+    ``dgorl doctor``.
+
+    The status is ``unobservable``.
+    """
     OUT_OF_REACH = "out_of_reach"
+    """No measurement has connected the two robots for 30 s, and odometry and any fixes give only a dead-reckoned pose.
+
+    The status is ``unobservable``.
+    """
     SWITCHED_OFF = "switched_off"
+    """A robot is or was switched off, and its pose is still unverified.
+
+    The status is ``unobservable``.
+    """
     FIX_UNCONFIRMED = "fix_unconfirmed"
+    """Ranges have not confirmed a pose from a fix.
+
+    The status is ``unobservable``.
+    """
     FIX_DISPUTED = "fix_disputed"
+    """Fixes contradict the earlier ones.
+
+    The status is ``unobservable``.
+    """
     POSE_DISPUTED = "pose_disputed"
+    """An operator's pose contradicts a validated pose.
+
+    The status is ``unobservable``.
+    """
     MAP_DISPUTED = "map_disputed"
+    """The fixes or anchors lead the ego through wall after wall. Only the peer ``world`` has this code.
+
+    The status is ``unobservable``.
+    """
     ABOVE_OR_BELOW = "above_or_below"
+    """The pose is known, but the ranges fit the peer both above and below. ``z_sigma`` covers both.
+
+    The status is ``tracked``.
+    """
 
 
 class TeamFrameStatus(StrEnum):
     """Whether a robot has a pose in the team frame, or why not. It has one with ``VALID`` and ``PROPAGATED``."""
 
     VALID = "valid"
+    """The pose is within the default limits of a tracked peer, or within looser ones under ``status``."""
     PROPAGATED = "propagated"
+    """The reference is lost, and the odometry of the robot ``propagated_by`` continues the frame.
+
+    The pose can be uncertain by meters, so check its covariance.
+    """
     NO_REFERENCE = "no_reference"
+    """No current data of the reference has arrived, and no robot can propagate the frame."""
     NOT_LOCATED = "not_located"
+    """The reference or ``world`` is not located, and its reason code says why.
+
+    The reference itself has this status after a restart, until it has located a peer.
+    """
     UNCERTAIN = "uncertain"
+    """The pose exceeds those limits. With fixes or a site map, the limit does not grow with the distance."""
     INCONSISTENT = "inconsistent"
+    """The verdict on the world pose has this status."""
     FIX_DISPUTED = "fix_disputed"
+    """The verdict on the world pose has this status."""
     OWN_ODOMETRY_LATE = "own_odometry_late"
+    """This robot's odometry is missing."""
     INTERNAL_ERROR = "internal_error"
+    """The estimator has failed and will retry."""
     POSE_DISPUTED = "pose_disputed"
+    """The verdict on the world pose has this status."""
     MAP_DISPUTED = "map_disputed"
+    """The verdict on the world pose has this status."""
 
 
 class WorldStatus(StrEnum):
@@ -170,38 +377,50 @@ class PeerHypothesis:
 class PeerEstimate(Deferring):
     """The estimate of one peer in the body frame (x forward, y left) of the estimating robot, called the ego.
 
-    ``pose`` is (x, y, theta) in meters and radians, or None if there is no guess. ``covariance`` (3, 3) describes it in
-    the ego's frame, including the second-order effect of an uncertain bearing. ``tangent_covariance`` (3, 3) is the
-    first-order covariance of ξ in pose · Exp(ξ), for use in other estimators.
-
-    ``probability`` is that of the best hypothesis, and ``hypotheses`` lists all hypotheses of an ambiguous peer, the
-    most probable first. ``age`` is the time in seconds since a robot's last odometry, or since a declared tag was last
-    measured. If the peer's status is not ``tracked``, ``reason`` explains why in words, and ``resolve_by`` is advice to
-    the user on how to change that. ``z`` is the peer's height above the ego and ``z_sigma`` is the standard deviation
-    of that height, in meters. Both are None if neither robot reports a height or has a height offset.
-
-    ``probability`` is 0 without a pose, and 1 once the pose is accepted. ``age`` is infinite without any data.
+    Its units are seconds, meters and radians.
     """
 
     pose: Array | None
+    """The peer's (x, y, theta) in the ego's body frame, or None if there is no guess.
+
+    An ambiguous peer has its most probable hypothesis, and a tag's theta is 0.
+    """
     covariance: Array | None
+    """The covariance (3, 3) of ``pose`` in the ego's frame, including the second-order effect of an uncertain bearing.
+    """
     status: Status
+    """How far the pose can be trusted."""
     probability: float
+    """The probability of the best hypothesis. It is 0 without a pose, and 1 once the pose is accepted."""
     age: float
+    """The seconds since a robot's last odometry, or since a declared tag was last measured.
+
+    It is infinite without any data.
+    """
     reason: str = ""
+    """Why the peer is not ``tracked``, in words."""
     resolve_by: str = ""
+    """Advice to the user on how to change that, if there is any."""
     hypotheses: tuple[PeerHypothesis, ...] = ()
+    """The possible poses of an ambiguous peer, the most probable first."""
     tangent_covariance: Array | None = None
+    """The first-order covariance (3, 3) of ξ in pose · Exp(ξ), for use in other estimators."""
     z: float | None = None
+    """The peer's height above the ego in meters, or None if neither robot reports a height or has a height offset."""
     z_sigma: float | None = None
+    """The standard deviation of ``z`` in meters."""
     velocity: Array | None = None
-    """The time derivative (vx, vy, omega) of ``pose`` in m/s and rad/s, or None without a pose."""
+    """The time derivative (vx, vy, omega) of ``pose`` in m/s and rad/s, or None without a pose.
+
+    It includes the ego's own motion.
+    """
     reason_code: ReasonCode = ReasonCode.NONE
     """The machine-readable form of ``reason``, which stays the same between releases."""
     jumps: int = 0
     """Counts the discontinuities of ``pose``.
 
-    It rises when a relocalization or a new best hypothesis moves the peer.
+    It rises when the peer is relocalized, changes its best hypothesis, or is corrected by more than twice the
+    ``status`` limits. The pose of an ambiguous peer can change at any update.
     """
     measurement_age: float | None = None
     """The seconds since a tag, or a robot that is located as one, was last measured. It is None for all other peers.
@@ -385,23 +604,32 @@ class LearnedParameter:
 class TeamCalibration:
     """The online estimate, at the time ``stamp``, of the sensor errors that remain after the configured corrections.
 
-    Scales are true divided by reported: ``range_scale``, ``speed_scale``, ``turn_scale`` while driving,
-    ``spot_turn_scale`` on the spot, and ``gyro_scale``. Biases are reported minus true: ``range_bias`` (m),
-    ``curvature`` (rad/m), ``yaw_rate_bias``, ``gyro_bias`` and, before the first standstill, ``gyro_start_bias``
-    (rad/s), ``bearing_offset`` (rad) and ``rssi_offset`` (dB). ``turn_asymmetry`` is the fraction by which left turns
-    are larger than right turns. ``lag`` (s) is the delay of the actual motion, and ``range_delay`` (s) is that of the
-    ranges. ``lever_arm`` and ``lever_arm_left`` (m) are the sensors' forward and leftward offsets from the robot's
-    center. ``rssi_at_1m`` (dBm) and ``path_loss_exponent`` are absolute values. So is ``obstacle_excess`` (m), the mean
-    amount by which one obstacle lengthens a range. It exists only with the setting ``site_map``.
+    A scale is the true value divided by the reported one, and a bias is the reported value minus the true one.
+    ``parameters`` can have these names:
 
-    The other values are relative to the configuration and the declared odometry type, so ``range_bias`` is zero when
-    ``ranging.offset`` is right. While a pair measures ranges, the tracker ignores its RSSI, so the path-loss model may
-    stay near its prior. At a constant speed, ``curvature`` cannot be separated from ``yaw_rate_bias``. Without ground
-    truth, ranges determine only the sum of ``lag`` and ``range_delay``.
+    - ``range_scale``, ``speed_scale``, ``gyro_scale``: The scales of the ranges, the speed and the gyro.
+    - ``turn_scale``, ``spot_turn_scale``: The scales of turns while driving, and on the spot.
+    - ``turn_asymmetry``: The fraction by which left turns are larger than right turns.
+    - ``range_bias`` (m), ``bearing_offset`` (rad), ``rssi_offset`` (dB): The biases of these measurements.
+    - ``curvature`` (rad/m), ``yaw_rate_bias`` (rad/s): The turn that the odometry wrongly reports for each meter, and
+      for each second. At a constant speed, they cannot be separated.
+    - ``gyro_bias``, ``gyro_start_bias`` (rad/s): The gyro's bias, and its bias before the first standstill.
+    - ``obstacle_excess`` (m): The mean amount by which one obstacle of the site map lengthens a range.
+    - ``height_offset`` (m): The true minus the reported height. Its σ includes the level that all robots share.
+    - ``lag``, ``range_delay`` (s): The times by which a robot moves later than its odometry reports, and by which the
+      timestamps of ranges are late. Without ground truth, ranges determine only their sum.
+    - ``lever_arm``, ``lever_arm_left`` (m): The sensors' forward and leftward offsets from the robot's center.
+    - ``rssi_at_1m`` (dBm), ``path_loss_exponent``: The path-loss model, in absolute values. It may stay near its prior,
+      because the tracker ignores the RSSI of a pair that measures ranges.
 
-    ``noise`` holds, for each source, the true standard deviation divided by the assumed one. ``odometry`` names each
-    robot's declared odometry type. Without one, or if the noise is larger than that type's, it is ``generic``, ``poor``
-    or ``very_poor``.
+    Scales and biases are relative to the configuration and the declared odometry type, so ``range_bias`` is zero when
+    ``ranging.offset`` is right. ``noise`` has the remaining estimates:
+
+    - ``range_noise``, ``bearing_noise``, ``rssi_noise``, ``position_noise``, ``heading_noise``: The true standard
+      deviation divided by the configured one. The last two concern the odometry.
+
+    ``odometry`` names each robot's declared odometry type. Without one, or if the noise is larger than that type's, it
+    is ``generic``, ``poor`` or ``very_poor``. Each of these is twice as noisy as the one before it.
 
     ``covariance`` (p, p) has the order of ``parameters``, and is None in a live robot's report. It can be singular,
     because the offset of a pair is the sum of two radios' offsets.
@@ -488,19 +716,26 @@ class WorldCandidate:
 class WorldVerdict(Deferring):
     """Whether a robot may drive on its world pose, and the evidence for that.
 
-    ``pose`` is the best estimate even while ``team_pose`` is withheld, or None. ``jumps`` is as in TeamPose.
-    ``support`` has the time in seconds at which each witness last agreed with the pose, and ``objections`` lists the
-    witnesses that contradict it, the gravest first. Unless the status is ``usable``, ``reason`` explains it in words,
-    and ``resolve_by`` is advice to the operator.
+    Predictions and smoothed results have no verdict, and neither has a team without a world frame or a site map.
     """
 
     status: WorldStatus
+    """It is ``usable``, or it names the reason why the robot must stop."""
     pose: TeamPose | None
+    """The best world pose, or None. It exists even while ``team_pose`` is withheld."""
     jumps: int
+    """Counts the discontinuities of that pose."""
     support: Mapping[Witness, float]
+    """For each witness whose support still counts, the time in seconds at which it last agreed with the pose."""
     objections: tuple[Witness, ...] = ()
+    """The witnesses that contradict the pose, the gravest first.
+
+    A usable pose can have one, as when the team has outvoted a robot's fixes.
+    """
     reason: str = ""
+    """The cause of the status in words, unless the pose is usable."""
     resolve_by: str = ""
+    """Advice to the operator on how to change that status."""
     candidates: tuple[WorldCandidate, ...] = ()
     """Where Monte Carlo localization suspects the robot, the likeliest first. It is empty if there is a ``pose``."""
     has_world_frame: bool = True
@@ -513,20 +748,26 @@ class WorldVerdict(Deferring):
 class Estimate(Deferring, Mapping[str, PeerEstimate]):
     """The estimate that ``robot`` has of its peers at the time ``stamp``, as a mapping by name.
 
-    The robot's own name is not listed, but looking it up gives the origin. ``rejected`` counts the rejected
-    measurements by reason. ``clocks`` is filled if clocks are estimated. ``formation`` and ``calibration`` are those of
-    the last checkpoint, or None if there are none. The graph, the calibration, the maneuvers and the peers' texts are
-    computed when they are first read, from the data of this update. An estimate can be pickled.
+    The robot's own name is not listed, but looking it up gives the origin. The graph, the calibration, the maneuvers
+    and the peers' texts are computed when they are first read, from the data of this update. An estimate can be
+    pickled.
     """
 
     robot: str
+    """The name of this robot."""
     stamp: float
+    """The time of the estimate in seconds, on this robot's clock."""
     peers: Mapping[str, PeerEstimate]
+    """The estimate of each peer by name."""
     rejected: Mapping[str, int]
+    """The counts of unused measurements by reason."""
     _graph: Callable[[], OptimizedGraph] = field(repr=False, compare=False)
     clocks: Mapping[str, ClockState] = field(default_factory=lambda: MappingProxyType({}))
+    """The offset, the drift and the standard deviation of each robot's clock, with ``clock: estimated``."""
     formation: TeamFormation | None = None
+    """The measurement graph at the last checkpoint, or None."""
     calibration: TeamCalibration | None = None
+    """The sensors' calibration at the last checkpoint, or None."""
     twist: tuple[float, float, float] = (0.0, 0.0, 0.0)
     """The robot's own velocity (vx, vy, omega) in its own frame, in m/s and rad/s."""
     maneuvers: Mapping[str, Maneuver] = field(default_factory=dict)
@@ -540,7 +781,7 @@ class Estimate(Deferring, Mapping[str, PeerEstimate]):
     stalled: bool = False
     """Whether this robot stands although its wheels report motion. Its ``twist`` then has no speed."""
     faults: tuple[SensorFault, ...] = ()
-    """The whole team's radios that have fallen silent within reach, and the poses that it disputes."""
+    """The faults that have been found, such as a radio that has fallen silent or a pose that the team disputes."""
     world_position: PeerEstimate | None = None
     """This robot's position among surveyed beacons, without a heading. A parked robot has it before any ``team_pose``.
 

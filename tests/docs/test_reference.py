@@ -27,6 +27,8 @@ from dgorl.tools.evaluation import output
 from tests.docs.pages import GUIDE, ROOT, read_blocks
 
 REFERENCE = runpy.run_path(str(ROOT / "docs/tools/reference.py"))
+OTHER_PAGES = ("index", "tracker", "live-protocol")
+"""The pages of the method that describe no package of the estimator."""
 
 
 def test_every_command_is_listed_with_its_options() -> None:
@@ -105,7 +107,9 @@ def test_the_appendix_lists_the_constants_of_every_package_with_their_values() -
 
 def test_each_package_of_the_estimator_has_its_chapter_with_an_equation_and_its_failures() -> None:
     packages = {each.name for each in iter_modules(dgorl.estimator.__path__) if each.ispkg}
-    chapters = {page.stem: page.read_text("utf-8") for page in ROOT.glob("docs/method/*.md") if page.stem != "index"}
+    chapters = {
+        page.stem: page.read_text("utf-8") for page in ROOT.glob("docs/method/*.md") if page.stem not in OTHER_PAGES
+    }
     assert chapters.keys() == packages
     assert all("\n$$ " in text and "\n## Where it fails\n" in text for text in chapters.values())
 

@@ -497,7 +497,7 @@ class Correction {
     learn(h, b);
   }
 
-  // The Kalman update of one branch, with its adjustments. docs/tracker.md lists them.
+  // The Kalman update of one branch, with its adjustments. docs/method/tracker.md lists them.
   void update(Hypothesis& h, const Branch& b) const {
     if (state_ == kNoState) filter_stateless_error(h.links[number_], b);
     if (state_ == kNoState && b.is_blocked) return;

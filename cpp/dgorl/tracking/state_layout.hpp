@@ -1,4 +1,4 @@
-// The blocks of a hypothesis's state. docs/tracker.md gives their equations.
+// The blocks of a hypothesis's state. docs/method/tracker.md gives their equations.
 //
 //   poses of the members      x_state, y_state and heading_state of the member's index
 //   pose of the world frame   the same of the index after the last member, if that pose is known

@@ -1,4 +1,4 @@
-"""One hypothesis of the tracker equals a dense filter that is written from docs/tracker.md, and is consistent."""
+"""One hypothesis of the tracker equals a dense filter written from docs/method/tracker.md, and is consistent."""
 
 from itertools import combinations
 

@@ -33,10 +33,21 @@ class TransformSource(StrEnum):
     """What the transform to ``odom`` rests on."""
 
     NONE = "none"
+    """The robot has had no world pose yet, so the transform and ``amcl_pose`` are not published."""
     ESTIMATE = "estimate"
+    """Both follow the world pose, even if that is uncertain, disputed or only saved."""
     ODOMETRY = "odometry"
+    """The robot has lost its world pose, so the transform stays, except at a reset of ``odom``.
+
+    The covariance grows, and is 10⁶ after a move by hand.
+    """
     HELD = "held"
+    """The estimate is much less certain than dead reckoning from the last good pose, so the transform stays.
+
+    That lasts for at most 30 s if the team pose is valid. The covariance covers both poses.
+    """
     OTHER = "other_localizer"
+    """The robot's ``fix`` owns TF, so both are left to that source. The node still reads ``initialpose``."""
 
 
 _EXPLANATIONS = {

@@ -56,7 +56,7 @@ class Output(Estimate):
     """An estimate as an agent publishes it. ``robot`` is the agent's name, and ``stamp`` is on its own clock."""
 
     frame: str | None = None
-    """It is ``world`` if the peers are tags in the world frame, and None if they are in the robot's own."""
+    """It is ``world`` if the peers are tags in the world frame. Other lines lack this key."""
     overloaded: bool = False
     """Whether the agent lacks the CPU time for all of its updates."""
     clock_behind: float | None = None
@@ -99,10 +99,11 @@ class Report(Output):
     """
 
     data: str = ""
-    """The bundles that were used."""
+    """The bundles that the estimate is based on, as ``ROBOT:EPOCH.FIRST-LAST``."""
     present: tuple[str, ...] = ()
     """The robots on the network."""
     traffic: TrafficTotals = TrafficTotals()
+    """The counts of messages and bytes since the agent started."""
     tick_s: float = 0.0
     """The CPU time of the update in seconds."""
     final: bool = False
@@ -110,13 +111,16 @@ class Report(Output):
     losses: Mapping[str, float] = field(default_factory=dict)
     """The share of each neighbor's messages that is lost."""
     rounds: Rounds | None = None
-    """It is set only after a distributed optimization."""
+    """The statistics of a distributed optimization. Other lines lack this key."""
     delay: float = 0.0
     """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
     dead_reckoning: tuple[float, float, float] = (0.0, 0.0, 0.0)
     """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
     lateness: float = 0.0
-    """The seconds from the time of the update until this was published. The statuses do not allow for them."""
+    """The seconds from the time of the update until this was published.
+
+    The poses are ``delay`` + ``lateness`` seconds old, and the statuses do not allow for that.
+    """
 
     @property
     def updated(self) -> float:

@@ -170,7 +170,7 @@ def test_a_bad_limit_is_refused(tmp_path: Path, sigma: float, localizer: bool) -
 
 
 def test_the_manual_lists_every_reason() -> None:
-    table = (ROOT / "docs/reference/ros2.md").read_text("utf-8").partition("| `stop_reason` |")[2].partition("\n\n")[0]
+    table = (ROOT / "docs/guide/recover.md").read_text("utf-8").partition("| `stop_reason` |")[2].partition("\n\n")[0]
     first_cells = "".join(line.split("|")[1] for line in table.splitlines()[2:])
     assert all(f"`{reason}`" in first_cells for reason in StopReason)
 

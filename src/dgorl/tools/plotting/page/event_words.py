@@ -1,4 +1,12 @@
-"""Puts the estimator's events into plain sentences. A code that the tables lack is spelled out."""
+"""Puts the estimator's events into plain sentences. A code that the tables lack is spelled out.
+
+The manual's tables of events are generated from these words.
+
+An event has the time of a checkpoint, of a known pose, or of the whole second after a fix. Only a ``verdict`` has that
+of an update. An ``admission`` into the world frame also lists ``world``. One with the cause ``map`` names only the
+robot that was found, and others name the whole component. A ``discontinuity`` is followed by a ``removal`` with the
+cause ``left``, and after a gap that is longer than the sliding window, only that one appears.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -21,23 +21,20 @@ class SurveyError(DgorlError):
 
 @dataclass(frozen=True, eq=False)
 class Anchor:
-    """A surveyed anchor. All lengths are in meters.
-
-    Attributes:
-        position: Its x, y and z (3,).
-        covariance: The covariance (3, 3) of these.
-        range_offset: The value of the setting of that name, which is negative if its ranges are too long.
-        ranges: The number of its ranges that were used.
-        misfit_share: The share of these that miss the survey by more than a meter.
-        is_contradicted: Whether the survey contradicts the position or the height that the user has stated.
-    """
+    """A surveyed anchor. All lengths are in meters."""
 
     position: Array
+    """Its x, y and z (3,)."""
     covariance: Array
+    """The covariance (3, 3) of these. Without fixes or stated positions, it describes only the shape of the layout."""
     range_offset: float
+    """The value of the setting of that name, which is negative if its ranges are too long."""
     ranges: int
+    """The number of its ranges that were used."""
     misfit_share: float
+    """The share of these that miss the survey by more than a meter."""
     is_contradicted: bool
+    """Whether the survey has replaced the position or the height that the user has stated."""
 
     @property
     def horizontal_sigma(self) -> float:
