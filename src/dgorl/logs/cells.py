@@ -1,4 +1,7 @@
-"""Parses the cells of a table: numbers in any locale, markers for missing values, and dates."""
+"""Parses the cells of a table: numbers in any locale, markers for missing values, and dates.
+
+``1,234`` is refused if no other number in the file settles its meaning.
+"""
 
 import re
 import unicodedata

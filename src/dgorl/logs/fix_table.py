@@ -1,4 +1,8 @@
-"""Turns a table of positions in the world frame, or of GNSS coordinates, into fixes."""
+"""Turns a table of positions in the world frame, or of GNSS coordinates, into fixes.
+
+A row of an exported topic is left out if its covariance is zero or singular, or if it is in ``odom``, which drifts and
+has another origin on each robot. If no row of a robot states a covariance, its fixes get the default σ.
+"""
 
 from collections.abc import Iterator, Sequence
 from math import sqrt

@@ -1,4 +1,8 @@
-"""Determines from the names of the files in a log folder which tables they hold."""
+"""Determines from the names of the files in a log folder which tables they hold.
+
+Each vehicle uses its ordinary odometry file if it has one, else its exported table of PX4, and else its ``.ulg`` file.
+The other topics of an export are not read.
+"""
 
 import os
 import re

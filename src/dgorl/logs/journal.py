@@ -1,4 +1,9 @@
-"""Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update."""
+"""Reads the journal that a live agent recorded as a log, so that a replay shows what the robot knew at each update.
+
+If the user removes all of the last run's ``devices``, ``antennas``, ``odometry`` or ``beacons``, that section is empty
+in all runs. Version 1 stored complete configurations, so a value that equals that release's default counts as not
+supplied.
+"""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

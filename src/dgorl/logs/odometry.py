@@ -1,4 +1,9 @@
-"""Turns odometry tables into odometry measurements. A table may hold twists, displacements or poses."""
+"""Turns odometry tables into odometry measurements. A table may hold twists, displacements or poses.
+
+A robot's consecutive files with the same columns are one table. A file of poses that begins after a pause, or at x = y
+= 0, may have its own odometry frame. If a table has both poses and twists, its poses bridge pauses once the two have
+agreed while the robot moved. Of two rows with one timestamp, the later one is used.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,4 +1,8 @@
-"""The z of odometry as a robot's height, for tables, bags and live topics alike."""
+"""The z of odometry as a robot's height, for tables, bags and live topics alike.
+
+It gives heights at up to 10 Hz. Invalid poses give none, and the steps of resets and restarts are removed. A live
+topic's z is used from the moment at which it shows a flight.
+"""
 
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence

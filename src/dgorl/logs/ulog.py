@@ -1,4 +1,8 @@
-"""Reads the poses, heights and gyro samples of one vehicle from a ULog file of PX4. Requires ``pyulog``."""
+"""Reads the poses, heights and gyro samples of one vehicle from a ULog file of PX4. Requires ``pyulog``.
+
+Heights count from where PX4 started, with ``epv`` as their σ and without the steps of its resets. The gyro's rates are
+corrected for the vehicle's tilt. Timestamps follow the GNSS time, or else ``boot_time_utc_us``.
+"""
 
 import io
 from collections.abc import Mapping

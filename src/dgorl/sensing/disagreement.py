@@ -2,6 +2,8 @@
 
 One of the two is used, so the error of the heading is either zero or their whole difference. That error accumulates
 with one sign, unlike noise, so its variance grows with the square of the difference.
+
+Neither an unused gyro nor a correction of a whole recording widens the heading.
 """
 
 from dataclasses import dataclass

@@ -2,6 +2,10 @@
 
 The robot's driver keeps integrating its pose meanwhile. The difference of the poses before and after the downtime
 becomes one long step of odometry, whose unknown path the estimator allows for.
+
+A robot is relocalized if it may have driven unseen: in a gap that is too long, to a pose that is out of reach, or back
+to the odometry's origin, which looks like a reset. After a long gap without motion, it counts as switched off. Wheels
+do not show that it was carried meanwhile, so the journal keeps a report of that over a restart.
 """
 
 from collections import deque

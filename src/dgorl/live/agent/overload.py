@@ -1,4 +1,7 @@
-"""Notices that an agent lacks CPU time, limits the work of its updates, and names the settings that reduce its load."""
+"""Notices that an agent lacks CPU time, limits the work of its updates, and names the settings that reduce its load.
+
+An overloaded agent still sends and records all measurements, and a replay of its journal leaves out the same ones.
+"""
 
 from collections import deque
 from collections.abc import Iterable

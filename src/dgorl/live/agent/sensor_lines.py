@@ -2,6 +2,9 @@
 
 Each line is one object whose ``type`` selects the measurement. Timestamps are in seconds on the robot's clock, and the
 units are those of :mod:`dgorl.measurements`. ``docs/reference/agent.md`` lists the types.
+
+Of two odometry lines that overlap in time, the agent uses the one that starts first. ``carried`` and ``moved`` are
+never too old. Lines that overflow the input queue get one common answer.
 """
 
 import json

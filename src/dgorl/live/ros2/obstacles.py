@@ -3,6 +3,8 @@
 That layer marks the cell of each point, and frees a cell only if a ray from the robot to a point of a clearing cloud
 crosses it. A peer that moves would leave a trail. A second cloud therefore holds a ring around the robot, whose rays
 clear everything within it. The layer clears before it marks.
+
+A region shrinks where it would cover the robot itself.
 """
 
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,6 +3,10 @@
 A convention is written as the directions of the body's x, y and z axes: ``flu`` is forward, left, up. The body's axes
 also determine the orientation of the fixed frame, because the robot's upward direction is the vertical of the fixed
 frame.
+
+Without the key ``axes``, a pose is converted to ``base_link`` or ``base_footprint`` if TF connects its child frame to
+these. PX4's messages and frame names with ``ned``, ``frd`` or ``aircraft`` mean ``frd``. ``optical`` means ``rdf``, and
+LOAM's ``camera_init`` means ``luf``.
 """
 
 import re

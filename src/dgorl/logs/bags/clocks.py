@@ -4,6 +4,8 @@ A stream is the messages of one sensor. A message has a header timestamp from it
 recorder. Header timestamps are free of network delay, so they are kept wherever they agree with one another. The
 smallest delays of a stream show the offset of its clock. A stream with a constant offset is shifted, and recording
 times are the last resort.
+
+An offset below 0.15 s, or below 1.5 s with jitter, counts as latency. A bag whose clocks were all set back is refused.
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Reads the poses that an operator sets in RViz, from a bag or a live robot."""
+"""Reads the poses that an operator sets in RViz, from a bag or a live robot.
+
+A message is dated by its arrival. A pose in a wrong frame is left out and reported.
+"""
 
 from collections import Counter
 from math import isfinite

@@ -4,6 +4,9 @@ Each ``map`` → ``odom`` is combined with the next ``odom`` → ``base_link`` o
 A transform that is dated ahead thus does no harm, and the fixes end when the localizer stops. A direct ``map`` →
 ``base_link`` works too. The map's ``frame`` may also be an ancestor of ``map``, as with a map merger. The newest
 transforms between the maps are used.
+
+The node never publishes ``map`` → ``odom`` for such a robot, so ``owns_tf: false`` is refused. If TF does not connect
+the frames, a bag is refused, and a node reports a fault.
 """
 
 from collections import Counter, defaultdict

@@ -1,4 +1,8 @@
-"""Runs all checks of a log, and describes what the log contains."""
+"""Runs all checks of a log, and describes what the log contains.
+
+Unmapped obstacles can mimic a stall of a few seconds, or a silence that ends, so among them both are only notes. If the
+replay locates no robot, a repair is written with a warning.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial

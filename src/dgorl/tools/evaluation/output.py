@@ -2,6 +2,9 @@
 
 The same log and configuration give byte-identical CSV and TUM files. Numbers are written so that they read back
 exactly, and timing measurements appear only in summary.json.
+
+``--smooth`` smooths the team poses too, except while another robot propagates the frame. ``run`` keeps the ``live``
+folder of a fleet.
 """
 
 import json

@@ -3,6 +3,9 @@
 A setup's score in a round is the share of the route on which the permit slows or stops the robots. Every update is a
 sample of it, whereas a round has only a few wall contacts. The setups of one round have the same errands and walls, so
 they are compared round by round.
+
+A setup drops out once its 90 % interval shows it more than the tolerance behind the best. The result is stable when all
+smaller setups have dropped out, and no larger one can be ahead by the tolerance.
 """
 
 from collections.abc import Mapping, Sequence

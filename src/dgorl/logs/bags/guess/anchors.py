@@ -1,4 +1,7 @@
-"""Infers the tags of a bag that has no odometry, from their ranges to the declared beacons."""
+"""Infers the tags of a bag that has no odometry, from their ranges to the declared beacons.
+
+If the bag has one tag without a name, it is the tag that the settings name.
+"""
 
 import re
 from collections.abc import Collection, Mapping

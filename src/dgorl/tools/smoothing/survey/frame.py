@@ -1,4 +1,8 @@
-"""Chooses the frame of a survey, and compares the survey with the positions and heights that the user has stated."""
+"""Chooses the frame of a survey, and compares the survey with the positions and heights that the user has stated.
+
+Without fixes, two or three entries set the frame but hardly the scale. The σ of each anchor grows with their
+disagreement, and a warning names two entries whose distance differs from the survey.
+"""
 
 from enum import StrEnum, auto
 from itertools import combinations
