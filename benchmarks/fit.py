@@ -2,6 +2,10 @@
 
 One evaluation on all logs takes minutes, and its loss is rough. So each run changes all values at random and tracks one
 team. A quadratic response surface is fitted to these runs (Box and Wilson, JRSS B 1951), and then minimized.
+
+Each team is tracked from its true initial poses, without the search. The loss is the negative log score of the
+published positions, plus a penalty for the time in which a team is misled. One fit moves a value by a factor of at most
+1.8, so copy the values and fit again if one reaches that limit.
 """
 
 import argparse

@@ -1,4 +1,9 @@
-"""The paper's scenario, compared with the Cramér–Rao bound and with the baselines."""
+"""The paper's scenario, compared with the Cramér–Rao bound and with the baselines.
+
+The project's own target is the gain over ``split-ci`` that an RMSE of 1.05 times the bound would give. For the
+consistency test, the NEES of each pair and update is averaged over the trials and compared with its chi-squared band.
+Pairs within a trial share errors, so they are not treated as independent.
+"""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

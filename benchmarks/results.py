@@ -98,8 +98,8 @@ SECTIONS: Mapping[str, Callable[[Options], str]] = {
     "latency": live.measure,
     "encryption": encryption.measure,
 }
-IN_MANUAL = {"whole_teams", "real", "shifts", "situations", "buildings", "steering", "speed"}
-"""The sections of ``PAGE``."""
+IN_MANUAL = {"whole_teams", "real", "situations", "buildings", "steering"}
+"""The sections of ``PAGE``, which are those that the README quotes."""
 NEEDS_DATA = {"recordings", "smoothing", "every_update", "steering"}
 NEEDS_TRACKS = {"whole_teams", "real"}
 TIMED = {

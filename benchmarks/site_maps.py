@@ -1,4 +1,8 @@
-"""What a site map gains among racks, and what it costs an agent."""
+"""What a site map gains among racks, and what it costs an agent.
+
+``python -m benchmarks.site_maps`` measures only that cost, and ``--seeds`` and ``--seconds`` shorten the run. To
+compare another release, run it in this checkout with an interpreter that has that release installed.
+"""
 
 import argparse
 from collections.abc import Iterator

@@ -1,4 +1,11 @@
-"""The gate's teams, in families that each stress one part of the estimator."""
+"""The gate's teams, in families that each stress one part of the estimator.
+
+The families whose names end in ``fixes`` or ``map`` score the world poses too, and ``anchors`` scores a tag in the
+world frame. ``restored`` scores an estimator that restarts from its saved state halfway. ``right_map``, ``wrong_map``
+and ``no_map`` drive through the same buildings. ``heavy_walls`` has one lidar (even numbers) or anchors (odd ones), and
+scores only the world poses of the robots without a lidar. The recorded teams ``office1``, ``office3`` and ``office5``
+are one robot among WiFi anchors with a site map, so its world pose is scored.
+"""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -1,6 +1,8 @@
 """The margin: the gap between a robot and a wall, divided by the σ of its position toward it.
 
-Of several walls, the one with the smallest ratio gives the margin. A node computes it too, so this module needs no SciPy.
+Of several walls, the one with the smallest ratio gives the margin.
+
+A node computes it too, so this module needs no SciPy.
 """
 
 from math import ceil, cos, inf, sin, tau

@@ -115,7 +115,10 @@ class Report(Output):
     delay: float = 0.0
     """The seconds by which ``stamp`` precedes the update, because the robot's odometry is slow."""
     dead_reckoning: tuple[float, float, float] = (0.0, 0.0, 0.0)
-    """The robot's motion since the agent started, by its calibrated odometry and gyro alone."""
+    """The robot's motion (x, y, theta) since the agent started, by its calibrated odometry and gyro alone.
+
+    It ignores the wheels in a stall.
+    """
     lateness: float = 0.0
     """The seconds from the time of the update until this was published.
 

@@ -1,4 +1,7 @@
-"""Residual statistics of each link between two robots, and counts of the ranges that were left out."""
+"""Residual statistics of each link between two robots, and counts of the ranges that were left out.
+
+The measurements of a tag are compared with its published positions, without online calibration.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,9 @@
-"""Compares one robot's updates with those of GTSAM's fixed-lag smoother on the same measurements."""
+"""Compares one robot's updates with those of GTSAM's fixed-lag smoother on the same measurements.
+
+The estimators take turns at every update. A fixed calculation precedes each and evicts shared code from the processor's
+caches, so that their order hardly matters. The times exclude the fields that are computed when they are read, such as
+``maneuvers`` and ``calibration``.
+"""
 
 import gc
 import time
