@@ -18,6 +18,7 @@ from dgorl.guard.groups.group import Group
 from dgorl.io import size_limits
 from dgorl.live.ros2.map_outputs import TransformSource
 from dgorl.logs import columns, layouts
+from dgorl.logs.bags.mapping import FixSource, ImuSource, MeasurementRule, PoseSource
 from dgorl.simulation.loop_world import World
 from dgorl.tools.plotting.page.event_words import NUMBERS, WORDINGS
 from dgorl.tools.smoothing.survey.result import Anchor
@@ -109,6 +110,12 @@ def correction_rows() -> Iterator[tuple[str, ...]]:
     yield from (tuple(line[2:-2].split(" | ")) for line in (header, *rows))
 
 
+def rule_rows() -> Iterator[tuple[str, ...]]:
+    """Yield the keys of a measurement in a topic map. The field of the key `from` cannot have that name in Python."""
+    for key, meaning in DOCSTRINGS["list_fields"]("Key of a measurement", MeasurementRule):
+        yield "`from`" if key == "`of`" else key, meaning
+
+
 def finding_rows() -> Iterator[tuple[str, ...]]:
     """Yield the codes of findings in one cell."""
     yield ("Codes",)
@@ -125,11 +132,15 @@ TABLES: dict[str, Callable[[], Iterator[tuple[str, ...]]]] = {
     "event_numbers": number_rows,
     "events": event_rows,
     "findings": finding_rows,
+    "fix_source": partial(DOCSTRINGS["list_fields"], "Option", FixSource),
     "group": partial(DOCSTRINGS["list_arguments"], Group),
+    "imu_source": partial(DOCSTRINGS["list_fields"], "Key of `imu`", ImuSource),
     "limits": limit_rows,
     "line": DOCSTRINGS["list_line_keys"],
+    "measurement_rule": rule_rows,
     "peer": DOCSTRINGS["list_peer_fields"],
     "permit": partial(DOCSTRINGS["list_fields"], "Field", Permit),
+    "pose_source": partial(DOCSTRINGS["list_fields"], "Key of `odometry` or `truth`", PoseSource),
     "reason_codes": DOCSTRINGS["list_reason_codes"],
     "stop_reasons": DOCSTRINGS["list_stop_reasons"],
     "team_frame_status": partial(DOCSTRINGS["list_members"], "team_frame_status", TeamFrameStatus),

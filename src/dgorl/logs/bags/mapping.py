@@ -40,64 +40,84 @@ UNITS: Mapping[str, Mapping[str, float]] = MappingProxyType(
 
 @dataclass(frozen=True)
 class PoseSource:
-    """The source of a robot's odometry or ground truth.
-
-    ``pose`` is the field that holds the pose, and is found automatically if it is None. For odometry, ``v`` and
-    ``omega`` may instead name the fields of a twist in m/s and rad/s. ``frame``, ``child_frame`` and ``publisher``
-    select one stream from a shared topic. ``axes`` gives the directions of the body's x, y and z axes, such as ``frd``.
-    ``type`` selects the odometry's noise model. ``use`` fixes whether the poses or the twists are read, and
-    ``vertical`` is the upward direction in a tilted fixed frame.
-    """
+    """The source of a robot's odometry or ground truth."""
 
     topic: str
+    """The topic. A plain string is short for this key alone."""
     pose: str | None = None
+    """The field that holds the pose. The default is the outermost pose in the message."""
     v: str | None = None
+    """For odometry, the field of the forward speed in m/s, in place of a pose."""
     omega: str | None = None
+    """The field of the turn rate in rad/s, beside ``v``. With ``axes: frd`` or ``rdf``, its sign is reversed."""
     frame: str | None = None
+    """Selects the stream of a shared topic that has this fixed frame."""
     child_frame: str | None = None
+    """Selects the stream that has this body frame. TF requires it."""
     publisher: str | None = None
+    """Selects the stream that this node has published. Only ROS 1 bags store the publisher."""
     axes: str | None = None
+    """The directions of the body's x, y and z axes, such as ``frd``."""
     type: OdometryType | None = None
+    """The odometry type, which selects the noise model."""
     use: str | None = None
+    """Whether the ``poses`` or the ``twists`` are read. By default, the two are compared."""
     vertical: Vector | None = None
+    """The upward direction ``[x, y, z]`` in a tilted fixed frame."""
 
 
 @dataclass(frozen=True)
 class ImuSource:
-    """A robot's ``sensor_msgs/Imu`` topic.
-
-    ``up`` is the robot's upward direction in the IMU's frame, and is found automatically if it is None. ``frame``
-    selects one robot from a shared topic. ``unit`` is ``deg`` for a driver that reports degrees per second, and
-    ``scale`` multiplies the yaw rate.
-    """
+    """A robot's ``sensor_msgs/Imu`` topic."""
 
     topic: str
+    """The topic."""
     up: Vector | None = None
+    """The robot's upward direction in the IMU's frame, as an axis such as ``-y`` or as a vector.
+
+    By default, it follows from TF, the frame's name or gravity.
+    """
     frame: str | None = None
+    """Selects one robot from a shared topic."""
     unit: str | None = None
+    """It is ``deg`` for a driver that reports degrees per second."""
     scale: float | None = None
+    """The factor by which the yaw rate is multiplied."""
 
 
 @dataclass(frozen=True)
 class FixSource:
-    """The topic of a robot's fixes. Only the user names it, because a guess could select the ground truth.
-
-    ``sigma`` and ``heading_sigma`` replace the messages' covariance, and ``heading`` can turn their headings off.
-    ``owns_tf`` says whether the source publishes the transform to ``odom``, which is assumed for all but GNSS.
-    ``frame`` declares that a frame is the world although it looks like that of the odometry. A TF topic needs both
-    ``frame`` and ``child_frame``, which is the robot's body or its ``odom``. On any other topic, ``child_frame``
-    is the sensor whose pose the messages give.
-    """
+    """The topic of a robot's fixes. Only the user names it, because a guess could select the ground truth."""
 
     topic: str
+    """The topic."""
     sigma: float | None = None
+    """The σ of the position in meters, which replaces the message's covariance."""
     heading_sigma: float | None = None
+    """The same for the heading, in radians."""
     heading: bool | None = None
+    """Whether the orientation is used.
+
+    By default it is, unless its variance is zero or huge. In a message without any covariance, it is used unless it is
+    exactly the identity.
+    """
     hold: bool | None = None
+    """Whether the source is silent at rest, so that its last fix is repeated. By default, only ``amcl_pose`` is."""
     latched: bool | None = None
+    """Whether the publisher is transient local. By default, only that of ``amcl_pose`` is."""
     owns_tf: bool | None = None
+    """Whether the source publishes ``map`` → ``odom``, so that the node does not. This is assumed for all but GNSS."""
     frame: str | None = None
+    """For TF, the name of the world frame.
+
+    On another topic, it declares that this odometry frame is the world, because all robots share it.
+    """
     child_frame: str | None = None
+    """The sensor whose pose the topic has, such as Cartographer's ``imu_link``.
+
+    ``/tf_static`` must connect it with the base. The default is the base, or the message's ``child_frame_id``. TF
+    requires this key, and it then names the robot's base or its ``odom``.
+    """
 
     @property
     def looks_like_tf(self) -> bool:
@@ -165,26 +185,42 @@ class Robot:
 class MeasurementRule:
     """A rule that reads measurements from the topics matching ``topic``, where ``{from}`` and ``{to}`` match IDs.
 
-    ``value``, ``variance``, ``sigma``, ``exchange`` and ``nlos_probability`` are field paths, and ``sigma`` may also be
-    a number. ``of`` and ``to`` are the map's keys ``from`` and ``to``: each is an ID or a field that holds one.
-    ``valid`` maps a field to its smallest and largest accepted value, each a number or a field. ``from_role`` and
-    ``to_role`` are the word ``anchor`` or a field that holds the radio's role; an anchor with the ID 1 is called
-    ``anchor_1``.
+    The field ``of`` is the map's key ``from``.
     """
 
     section: str
     topic: str
     value: str
+    """The field that holds the measurement."""
     of: str | None = None
+    """One end of the link. It is a robot, an ID, or a field that holds one.
+
+    It is not needed if ``{from}`` stands in the topic's name.
+    """
     to: str | None = None
+    """The other end, in the same form."""
     unit: str | None = None
+    """It is ``m``, ``cm`` or ``mm`` for ranges and heights, and ``rad`` or ``deg`` for bearings."""
     sigma: str | float | tuple[float, ...] | None = None
+    """A field or a number, where 0 means unknown. Relative poses need ``[x, y, yaw]``, or else a ``variance``."""
     variance: str | None = None
+    """The field that holds the variance. For relative poses, it holds a 6 × 6 ROS covariance."""
     exchange: str | None = None
+    """The field that numbers a two-way exchange, so that it counts once if both ends report it."""
     valid: Mapping[str, tuple[float | str, float | str]] = field(default_factory=dict)
+    """Fields with their accepted value or ``[smallest, largest]``. Each bound is a number or a field."""
     from_role: str | None = None
+    """The word ``anchor``, or a field whose value is 1 or ``anchor`` for an anchor.
+
+    An anchor with the ID 1 is called ``anchor_1``.
+    """
     to_role: str | None = None
+    """The same for the other end."""
     nlos_probability: str | None = None
+    """For ranges, the field with the radio's NLOS probability from 0 to 1, or with an NLOS flag.
+
+    A negative value or NaN means unknown.
+    """
 
     @property
     def pattern(self) -> re.Pattern[str]:

@@ -2,6 +2,8 @@
 
 The frames follow REP 105: ``ROBOT/odom``, ``ROBOT/base_link``, and ``world`` if there is ground truth or a world pose.
 A peer's estimate is a pose in ``EGO/base_link``, the body frame of the robot that made it.
+
+An estimate from before the time zero is shown at zero.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
