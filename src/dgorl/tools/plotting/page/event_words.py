@@ -212,7 +212,10 @@ NUMBERS: Mapping[str, str] = {
     "tested_s": "after {} s of relative motion",
     "unfit_checkpoints": "at {} checkpoints",
 }
-"""The words for each number of an event. Those without a place for it are flags, and appear only if they are set."""
+"""The words for each number of an event. Those without a place for it are flags, and appear only if they are set.
+
+``objecting`` counts the rejected sources that no operator has overruled.
+"""
 
 _POSE_CHANGES = frozenset({EventKind.REMOVAL, EventKind.SPLIT, EventKind.DISCONTINUITY, EventKind.WORLD})
 _ACCEPTANCES = frozenset({"admitted", "fused", "replaces", "gives_heading"})
