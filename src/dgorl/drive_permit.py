@@ -38,7 +38,8 @@ class StopReason(StrEnum):
     FIX_DISPUTED = "fix_disputed"
     """Fixes and the team contradict each other, and nothing shows which side is right.
 
-    Set the pose of the robot with AMCL, which ``reason`` names. That reaches both AMCL and DGORL, and the team follows.
+    Set the pose of the robot with AMCL, which the verdict's ``reason`` names. That reaches both AMCL and DGORL, and the
+    team follows.
     """
     UNCERTAIN = "uncertain"
     """The σ of its position exceeds ``max_sigma``, or its heading is unknown.
@@ -63,7 +64,7 @@ class StopReason(StrEnum):
     TRANSFORM_PENDING = "transform_pending"
     """The pose was corrected by more than 0.5 m or 0.25 rad, and TF still applies the old transform.
 
-    Wait until the ``transform_tolerance`` has passed, which is a second by default.
+    Wait until ``--transform-tolerance`` has passed, which is a second by default.
     """
     SMALL_MARGIN = "small_margin"
     """With ``small_margin:=stop``, the passage is too narrow for its pose.
