@@ -138,3 +138,18 @@ def test_a_ground_robot_on_a_mezzanine_gets_its_level(robots, seed):
     assert (found.wrong, found.offsets) == (0, {})
     assert {name: abs(level) for name, level in found.checkpoint.levels.items()} == pytest.approx({"r2": 3.5}, abs=0.7)
     assert found.error < 0.5
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_huge_offsets_that_all_differ_misplace_nobody(seed):
+    offsets = {"r1": 75.0, "r2": 29.0, "r3": 63.0, "r4": 47.0}
+    found = replay(with_offsets(team(4, seed), offsets))
+    assert found.wrong == 0
+    assert found.offsets == pytest.approx(offsets, abs=1.0)
+
+
+def test_links_that_are_all_too_long_get_their_own_offsets_once_those_of_the_radios_are_adopted():
+    meters = {"r1r2": 1.6, "r1r3": 4.0, "r1r4": 2.0, "r2r3": 2.2, "r2r4": 3.8, "r3r4": 1.5}
+    found = replay(with_ranges(team(4, 2), lambda m: m.range + meters["".join(sorted((m.robot, m.peer)))]))
+    assert found.checkpoint.wide_offsets.links
+    assert found.error < 0.3

@@ -64,6 +64,19 @@ def true_rise(log: dgorl.Log, peer: str) -> float:
     return log.true_heights[peer][-1, 1] - log.true_heights["r1"][-1, 1]
 
 
+@pytest.mark.parametrize("seed", [1, 2])
+def test_noisy_heights_do_not_pass_for_ranges_that_are_too_short(seed):
+    log = fly(levels=np.zeros(3), seed=seed, steps=240, area=15.0)
+    random = np.random.default_rng(seed)
+    noisy = (replace(m, z=random.normal(m.z, 1.5)) if isinstance(m, Height) else m for m in log.measurements)
+    localizer = dgorl.Localizer("r1", log.settings({}))
+    for measurement in noisy:
+        localizer.add(measurement)
+    statuses = [localizer.update(float(second))["r2"].status for second in range(1, 60)]
+    assert not localizer.team.checkpoint.wide_offsets
+    assert statuses[-25:].count(Status.TRACKED) >= 15
+
+
 @pytest.mark.long
 def test_the_offsets_repair_heights_that_would_be_confidently_wrong():
     log = climbing_team()

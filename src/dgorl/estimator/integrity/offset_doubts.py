@@ -35,10 +35,9 @@ class OffsetDoubts:
 
     def adding(self, variances: Mapping[str, float | None], since: float) -> OffsetDoubts:
         """Return the doubts with those of radios that merge, unless their offsets are known."""
-        doubted = {name: each for name, each in variances.items() if self.has(name) or name not in self.variances}
-        return replace(
-            self, variances={**self.variances, **doubted}, since={**self.since, **dict.fromkeys(doubted, since)}
-        )
+        doubted = [name for name in variances if self.has(name) or name not in self.variances]
+        known = {**variances, **self.revised(variances).variances}
+        return replace(self, variances=known, since={**self.since, **dict.fromkeys(doubted, since)})
 
     def trusting(self, names: Iterable[str]) -> OffsetDoubts:
         """Return the doubts in which the offsets of some radios count as known, unless they are in doubt already."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from dgorl.errors import Undetermined
 from dgorl.estimator.expansion.rivals.levels import fit_levels
 from dgorl.estimator.expansion.rivals.offsets import fit_offsets, may_be_wide
-from dgorl.estimator.expansion.rivals.table import Fit
+from dgorl.estimator.expansion.rivals.table import COARSE_HEIGHT_SIGMA_M, Fit
 from dgorl.estimator.optimization.calibration.priors import find_coarseness
 from dgorl.estimator.optimization.graph.component import Component, Group, Step
 from dgorl.estimator.sensors.statistics import STATISTICS
@@ -36,6 +36,8 @@ def weigh_rivals(step: Step, solution: Component, bodies: Sequence[Group]) -> We
     """Weigh the rivals by the data of a solution, whose ``bodies`` may be placed otherwise. None means no evidence."""
     is_multipath = find_coarseness(step.view, step.now) >= STATISTICS.sensors.coarseness_of_multipath
     offsets = _attempt(lambda: fit_offsets(step, solution, bodies)) if may_be_wide(step.view) else []
+    if _has_coarse_heights(step, solution):  # Their errors matter less at longer distances, which mimics short ranges.
+        offsets = list(filter(_lengthens, offsets))
     # Each robot on the ground costs a search, so they are tried only if the ranges are too long.
     tries_ground = any(_wins(each, is_multipath=is_multipath) for each in offsets if _lengthens(each))
     levels = _attempt(lambda: fit_levels(step, solution, bodies, tries_ground=tries_ground))
@@ -48,6 +50,12 @@ def _wins(fit: Fit, *, is_multipath: bool) -> bool:
     rival = fit.rival
     is_mimicked = (is_multipath and not rival.survives_multipath) or (rival.must_be_clear and not fit.is_clear)
     return fit.log_odds >= 0.0 and fit.change_m >= rival.least_change_m and not is_mimicked
+
+
+def _has_coarse_heights(step: Step, solution: Component) -> bool:
+    heights = step.view.heights
+    newest = (heights[key.robot].newest(step.now) for key in solution.segments if key.robot in heights)
+    return any(variance > COARSE_HEIGHT_SIGMA_M**2 for _, variance in filter(None, newest))
 
 
 def _lengthens(fit: Fit) -> bool:

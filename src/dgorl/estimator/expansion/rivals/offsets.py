@@ -4,7 +4,7 @@ A wide prior alone would let a wrong arrangement fit wherever the geometry hides
 only what it explains of the ranges that the narrow one cannot.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from math import hypot, tanh
 from typing import NamedTuple
@@ -19,6 +19,7 @@ from dgorl.estimator.expansion.guesses.shapes import shapes_of
 from dgorl.estimator.expansion.hypotheses import concatenate_optima, distinct
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, find_own_calibration, without_offsets
+from dgorl.estimator.expansion.rivals.shortest_ranges import ShortestRanges, find_shortest_ranges
 from dgorl.estimator.expansion.rivals.table import CLEAR_SHARE, LINK_OFFSETS, RADIO_OFFSETS, Fit, Rival
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.graph.component import Component, Group, Step, with_links
@@ -28,27 +29,10 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import Pair, WideOffsets, count_shared_radios
+from dgorl.estimator.sensors.wide_offsets import WideOffsets, count_shared_radios
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.radio import MINIMUM_DISTANCE
-
-
-class ShortestRanges(NamedTuple):
-    """Ranges in meters that few fall below. No offset can exceed them."""
-
-    of_team: float
-    excess: Mapping[str, float]
-    """How much longer they are for each radio that is unusually far from all others."""
-
-    def is_unusual(self, name: str) -> bool:
-        """Return whether a radio's ranges are so long that a huge offset is as likely as their distance."""
-        return name in self.excess or self.of_team > STATISTICS.sensors.unusual_range_m
-
-    def guess_offsets(self, pairs: Sequence[Pair]) -> Array:
-        """Return the offsets (p,) of some pairs of radios that make these ranges ordinary distances."""
-        shared = max(self.of_team - SEARCH.usual_shortest_distance_m, self.of_team / 2)
-        return np.array([shared + sum(self.excess.get(name, 0.0) for name in pair) for pair in pairs])
 
 
 def may_be_wide(view: MeasurementView) -> bool:
@@ -71,12 +55,37 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> lis
     start = graph.start(solution)
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
-    shortest = _find_shortest_ranges(coarse)
+    alike, unequal = find_shortest_ranges(coarse)
+    fits = _fit_widely(step, _Start(graph, coarse, start, narrow), alike, has_bodies=len(bodies) > 1)
+    if unequal is None:
+        return fits
+    other = _fit_widely(step, _Start(graph, coarse, start, narrow), unequal, has_bodies=len(bodies) > 1)
+    # So wide a prior would leave every team with long links in doubt, so it counts only if it explains far more.
+    left_nats = [each.misfit_nats - each.gain_nats for each in (fits[0], other[0])]
+    is_clear = left_nats[1] < min((1 - CLEAR_SHARE) * left_nats[0], left_nats[0] - RADIO_OFFSETS.cost_nats)
+    return other if is_clear else fits
+
+
+class _Start(NamedTuple):
+    """A solution's ``graph``, its ``coarse`` form, its ``poses`` and their optimum under the ``narrow`` prior."""
+
+    graph: HypothesisGraph
+    coarse: CoarseGraph
+    poses: Array
+    narrow: Optima
+
+
+def _fit_widely(step: Step, solution: _Start, shortest: ShortestRanges, *, has_bodies: bool) -> list[Fit]:
+    """Return the fits under the prior that some shortest ranges allow. Several bodies are searched for anew."""
+    graph, coarse, start, narrow = solution
+    sensors = step.view.sensors
+    own = graph.calibration
+    assert own is not None
     prior = _widen(own, shortest)
     pairs = [each.robots for each in own.parameters if each.name == OFFSET.name]
     widened = _with_prior(coarse, prior)
     wide = widened.improve(narrow)
-    if len(bodies) > 1:
+    if has_bodies:
         guesses = [narrow.values[0].copy()]
         guesses[0][own.is_offset] = shortest.guess_offsets(pairs)
         if np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m:
@@ -108,7 +117,9 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> lis
     linked = _fit_links(graph, coarse, prior, starts)
     links = present.in_all(pairs) + linked.values[0, own.is_offset]
     # Multipath and obstacles give single links an offset too. But they leave much misfit, and shorten no link by much.
-    if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or links.min() > -LINK_OFFSETS.least_change_m:
+    # If the offsets of the radios are adopted anyway, the better fit is the lesser risk.
+    may_be_blocked = links.min() > -LINK_OFFSETS.least_change_m and not (fit.is_clear or present)
+    if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or may_be_blocked:
         return [fit]
     return [fit, describe(LINK_OFFSETS, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
 
@@ -139,24 +150,6 @@ def _cover(error: float, gain: float, is_unusual: bool, is_pair: bool) -> float 
     if gain < priors.least_offset_gain and not (is_unusual or is_pair):
         return 0.0
     return max(min(priors.wide_offset_share * error, largest**2), least**2, probability * error)
-
-
-def _find_shortest_ranges(coarse: CoarseGraph) -> ShortestRanges:
-    window = coarse.graph.window
-    (ranges,) = (s for s in window.problem.scalars if s.kind == "range")
-    names, of_full_poses = window.robots
-    numbers = of_full_poses[coarse.first]
-    of_team = _lowest_decile(ranges.value)
-    excess = {}
-    for number, name in enumerate(names):
-        own = ranges.value[(numbers[ranges.i] == number) | (numbers[ranges.j] == number)]
-        if len(own) and (longer := _lowest_decile(own) - of_team) > STATISTICS.sensors.unusual_range_m:
-            excess[name] = longer
-    return ShortestRanges(of_team, excess)
-
-
-def _lowest_decile(values: Array) -> float:
-    return float(np.sort(values)[len(values) // 10])
 
 
 def _widen(own: OwnCalibration, shortest: ShortestRanges) -> Calibration:

@@ -10,6 +10,8 @@ from dgorl.sensing.height_offsets import USUAL_SIGMA_M
 
 CLEAR_SHARE = 1 / 3
 """A rival is clear if it removes this share of the cost, which it does not if another sensor is at fault."""
+COARSE_HEIGHT_SIGMA_M = 0.5
+"""The errors of a less certain height outweigh those of the ranges."""
 
 
 class Rival(NamedTuple):
