@@ -119,7 +119,7 @@ class WiringCheck(Check[Range]):
             self.fault = None
         elif self.fault is None:
             self._since = now if self.is_live else -inf
-            symptom = "sees its peers turn with it, so two of its antennas probably have each other's names"
+            symptom = "names are probably swapped, because the peers seem to circle the robot whenever it turns"
             action = f"only the ranges of the antenna `{self._names[0]}` are used"
             advice = "check the names and the positions under `antennas`, where y points to the left"
             self.fault = SensorFault(self.robot, "antenna", now, symptom, action, advice, Code.ANTENNAS_SWAPPED)

@@ -1,7 +1,7 @@
 """Recognizes a z that points down, as that of an autopilot does, by a take-off that sinks below its start."""
 
 from collections import deque
-from math import dist, hypot, inf
+from math import dist, hypot, inf, sqrt
 from statistics import fmean
 from typing import NamedTuple
 
@@ -24,6 +24,7 @@ _AVERAGED_S = 0.95
 _SUNK_M = 0.8
 _STEEPEST_RAMP = 0.3
 """A robot that first sinks this far, and more steeply than on this slope, has taken off with a z that points down."""
+_NOISE_SIGMAS = 5.0
 _BAROMETER_DRIFT = 0.05
 """A height that sinks by less than this many m/s may only drift."""
 
@@ -44,6 +45,9 @@ class TakeOff:
         self._recent = deque[_Sample]()
         self._began = inf
         self._start = 0.0
+        self._squares = 0.0
+        self._bends = 0
+        """The sum of the squared second differences of z, in which a steady climb cancels, and their number."""
         self._left_at: tuple[float, float] | None = None
         """The last position at the level of the start."""
 
@@ -54,6 +58,9 @@ class TakeOff:
 
     def add(self, stamp: float, xy: tuple[float, float], z: float) -> None:
         """Take the next position in meters, at ``stamp`` seconds."""
+        if len(self._recent) > 1:
+            self._squares += (z - 2 * self._recent[-1].z + self._recent[-2].z) ** 2
+            self._bends += 1
         self._recent.append(_Sample(stamp, xy, z))
         while self._recent[0].stamp < stamp - _AVERAGED_S:
             self._recent.popleft()
@@ -65,7 +72,9 @@ class TakeOff:
         self.has_risen |= level > max(self._start, 0.0) + CLIMB_M or self._start > ALOFT_M
         if self._left_at is None or level > self._start - CLIMB_M / 2:
             self._left_at = middle
-        if self._start - level > max(_SUNK_M, _STEEPEST_RAMP * dist(self._left_at, middle)):
+        # Both the start and the level are means of noisy samples.
+        sigma = sqrt(2 * self._squares / (6 * max(self._bends, 1) * len(self._recent)))
+        if self._start - level > max(_SUNK_M, _NOISE_SIGMAS * sigma, _STEEPEST_RAMP * dist(self._left_at, middle)):
             self.sunk_at = min(self.sunk_at, stamp)
 
 

@@ -41,6 +41,12 @@ def test_heights_that_point_up_pass(z, options) -> None:
     assert not withheld_heights(z, **options)
 
 
+@pytest.mark.parametrize("seed", range(10))
+def test_the_noise_of_a_parked_barometer_is_no_take_off(seed) -> None:
+    random = Random(seed)
+    assert not withheld_heights(lambda _: random.gauss(0.0, 1.0))
+
+
 def test_heights_are_withheld_until_the_robot_rises_above_its_start() -> None:
     withheld = withheld_heights(lambda t: 2 * take_off(t - 30) - take_off(t))
     assert withheld[0] < 4.5
