@@ -91,10 +91,11 @@ class Hub:
         self._robots = {name: _Robot(localizer) for name, localizer in self.localizers.items()}
         self._updated_at = -inf
 
-    def add_line(self, robot: str, line: bytes, now: float) -> None:
+    def add_line(self, robot: str, line: bytes | str, now: float) -> None:
         """Take a robot's JSON line that has arrived at ``now`` seconds. Raises MeasurementError if it is unusable."""
         if robot not in self._robots:
             raise MeasurementError(f"{robot!r} is not in the team; its robots are {', '.join(self._robots)}")
+        line = line.encode() if isinstance(line, str) else line
         sender = self._robots[robot]
         history = self._configuration.history
         kind, stamp = _find_kind_and_stamp(line)

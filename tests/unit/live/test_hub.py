@@ -28,6 +28,13 @@ def test_robots_with_their_own_clocks_and_late_lines_are_located() -> None:
     assert not estimates["r1"].rejected
 
 
+def test_a_line_may_be_text() -> None:
+    hub, added = Hub(["r1", "r2"]), []
+    hub.localizers["r1"].team.listeners.append(added.append)
+    hub.add_line("r1", (ODOMETRY % (1.0, 1.1)).decode(), 10.0)
+    assert [m.end for m in added] == pytest.approx([10.0])
+
+
 def test_a_reboot_begins_a_new_epoch_and_a_late_line_does_not() -> None:
     hub, added = Hub(["r1", "r2"]), []
     hub.localizers["r1"].team.listeners.append(added.append)
