@@ -6,7 +6,7 @@ from math import dist, nan, pi
 import numpy as np
 import pytest
 
-from dgorl import ClosedLoop, Configuration, ConfigurationError, Group, Guard, PowerLoss, Progress, Status, Wheels
+from dgorl import ClosedLoop, Configuration, ConfigurationError, Group, Guard, PowerLoss, Progress, Status, Wheels, se2
 from tests.support.guard_estimates import Base, tracked
 
 ABREAST = Group("r1", {"r2": (0.0, 1.5), "r3": (0.0, -1.5)})
@@ -63,6 +63,26 @@ def test_a_group_passes_a_peer_in_one_lane_as_a_whole():
     assert stretch(steps) < 0.1
     assert min(dist(step.truth["r2"][:2], (5.0, 1.5)) for step in steps) > 0.5
     assert max(step.truth["r2"][1] for step in steps if abs(step.truth["r2"][0] - 5.0) < 0.3) < 1.0
+
+
+def test_a_group_without_room_to_turn_backs_away_and_passes():
+    _, steps = carry(ABREAST, to(6.0, 0.0), 50.0, {"r4": (0.75, 1.5, 0.0)})
+    assert min(step.truth["r1"][0] for step in steps) < -0.5
+    assert dist(steps[-1].truth["r1"][:2], (6.0, 0.0)) < 0.25
+    assert stretch(steps) < 0.1
+    assert not steps[-1].contacts
+
+
+def test_a_group_comes_to_rest_at_a_wall_across_its_way():
+    wall = np.column_stack([np.full(100, 1.0), np.linspace(-12.0, 12.0, 100)])
+
+    def command(guard, estimate):
+        points = se2.transform(se2.inverse(estimate.team_pose.pose), wall)
+        return guard.go_to(estimate, 4.0, 0.0, 0.4, frame="team", points=points)
+
+    guards, steps = carry(ABREAST, command, 70.0)
+    assert guards["r1"].progress is Progress.BLOCKED
+    assert dist(steps[-100].truth["r1"][:2], steps[-1].truth["r1"][:2]) < 0.05
 
 
 def test_the_load_stops_before_a_peer_that_no_member_would_touch():

@@ -10,6 +10,7 @@ from dgorl.guard.groups.group import Group, find_slots
 from dgorl.guard.groups.hazards import Hazards
 from dgorl.guard.groups.lineup import REMEDY, Lineup
 from dgorl.guard.groups.outline import Motion, Outline
+from dgorl.guard.groups.retreat import Retreat
 from dgorl.guard.groups.tuning import TUNING
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Scene
@@ -34,6 +35,7 @@ class Leader:
         """Its course, along the axes of the odometry."""
         self._unplanned_s = inf
         self._woven_m = 0.0
+        self._retreat = Retreat()
 
     def stop(self) -> None:
         """Note that the group stands, so that it sets off gently."""
@@ -51,6 +53,8 @@ class Leader:
         self._woven_m += abs(self._motion.velocity) * scene.elapsed_s
         if slides:
             return Motion(speed * course)
+        if self._retreat.is_due(abs(goal)):
+            return Motion(complex(-min(speed, GUARD.backing_speed)))
         if weaves and self._detour is None and abs(goal) > TUNING.weave_m:
             course *= rect(1.0, TUNING.weave_rad if self._woven_m // TUNING.weave_m % 2 else -TUNING.weave_rad)
         angle = phase(course)
@@ -73,7 +77,8 @@ class Leader:
         brakes = Brakes(scene.brakes.deceleration, scene.brakes.reaction_s + GUARD.oldest_peer_odometry_s)
         unit = motion.scale(1 / speed)
         limits: list[Limit] = [(wanted, None), (scene.top_speed, scene.why_slow)]
-        limits.append(hazards.find_limit(unit.scale(wanted), brakes))
+        of_hazards = hazards.find_limit(unit.scale(wanted), brakes)
+        limits.append(of_hazards)
         limits += self._wait_for_members(unit, wanted, lineup)
         limits += self._spare_links(unit, brakes, lineup)
         if lineup.error_m >= self._group.largest_error:
@@ -81,6 +86,7 @@ class Leader:
             limits.insert(0, (0.0, Intervention(InterventionCause.NEEDS_MOTION, reason)))
         limit, why = min(limits, key=lambda each: each[0])
         self._motion = unit.scale(min(speed, limit))
+        self._retreat.note(min(speed, limit), scene.elapsed_s, is_held=of_hazards[0] < GUARD.creep_speed / 2)
         return self._motion, why
 
     def _choose_course(self, goal: complex, scene: Scene, hazards: Hazards, *, turns: bool) -> complex:

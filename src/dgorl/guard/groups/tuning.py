@@ -28,6 +28,9 @@ class GroupTuning:
     detour_gap_m: float = 0.2
     least_gain_m: float = 0.3
     """A course is checked this far beyond the outline, with this extra gap. A detour must gain this much."""
+    retreat_m: float = 1.2
+    retreats: int = 3
+    """A group that has no room to turn backs away this far, and at most this often at one place."""
     spacing_m: float = 0.2
     """The distance between the points by which other robots know a load."""
     weaving_share: float = 0.4
