@@ -81,6 +81,30 @@ def test_a_pose_against_a_validated_one_is_held_back():
     assert [(fault.robot, fault.sensor) for fault in last.faults] == [("r3", OPERATOR_POSE)]
 
 
+def rescued_behind_obstacles(sources):
+    """Return a team in which r3 is carried, gets a right pose at 24 s, and drives behind obstacles from 28 s on."""
+    legs = [[circles(k, 15), rest(10) if k == 2 else circles(k, 10), circles(k, 15)] for k in range(3)]
+    log = errand_log(legs, moved={"r3": (18.0, np.array([2.0, -2.0, 1.0]))}, off={"r3": (17.0, 20.0)})
+
+    def disturb(m):
+        if isinstance(m, Odometry):
+            return replace(m, epoch=1) if m.robot == "r3" and m.start >= 20.0 else m
+        return replace(m, range=m.range + 0.8) if m.peer == "r3" and m.stamp > 28.0 else m
+
+    log = replace(log, measurements=tuple(map(disturb, log.measurements)))
+    return adding(log, *(fixes_of(log, name) for name in sources), click(log, "r3", 24.0))
+
+
+@pytest.mark.parametrize("sources", [["r1"], ["r1", "r2"]])
+def test_a_wrong_pose_soon_after_a_right_one_stops_a_robot_whose_ranges_are_blocked(sources):
+    log = rescued_behind_obstacles(sources)
+    estimates, _ = follow(adding(log, click(log, "r3", 30.0, (0.0, 0.0, 1.5))), period=1.0)
+    assert estimates[29.0]["r3"].world_verdict.status is WorldStatus.USABLE
+    assert statuses(estimates, "r3", 31)[0] is WorldStatus.POSE_DISPUTED
+    heading = estimates[32.0]["r3"].world_verdict.pose.pose[2]
+    assert abs(se2.wrap(heading - log.truth["r3"][round(32.0 / PERIOD), 3])) < 0.3
+
+
 def test_a_localizer_that_follows_a_wrong_pose_does_not_confirm_it():
     log = errand_log([[(20, 0.5, 0.0), rest(10)]])
     aisle = map_of((0, 0, 20, 4.2), (0, 5.8, 20, 10), origin=ORIGIN)

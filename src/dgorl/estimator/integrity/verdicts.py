@@ -64,7 +64,12 @@ TABLE = (
         is_patient=True,
         evidence=Evidence.CONTRADICTED,
     ),
-    Row((Witness.OPERATOR,), Stance.REFUTES, "An operator refutes a validated pose.", WorldStatus.POSE_DISPUTED),
+    Row(
+        (Witness.OPERATOR,),
+        Stance.REFUTES,
+        "An operator refutes a pose that has independent evidence.",
+        WorldStatus.POSE_DISPUTED,
+    ),
     Row(_WALLS, Stance.REFUTES_FRAME, "The walls refute the fixes or anchors of the pose.", WorldStatus.MAP_DISPUTED),
     Row(RANGES, Stance.DOUBTS, "The ranges doubt a pose from a fix, restart or operator.", WorldStatus.UNCONFIRMED),
     Row(

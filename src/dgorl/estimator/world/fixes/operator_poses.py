@@ -10,12 +10,13 @@ from dgorl import se2
 from dgorl._core import rotate_covariance
 from dgorl.estimate import Witness, WorldStatus
 from dgorl.estimator.events import EventKind, report
-from dgorl.estimator.integrity.independence import Validation, validate
+from dgorl.estimator.integrity.independence import Validation, find_sources, validate
 from dgorl.estimator.integrity.record import OperatorPose, PoseFinding, PoseRecord, PoseRecords, Stance
 from dgorl.estimator.integrity.verdicts import judge
 from dgorl.estimator.integrity.witnesses import hear_track
 from dgorl.estimator.optimization.graph.component import Step
 from dgorl.estimator.store.segments import SegmentKey
+from dgorl.estimator.store.standstill import is_stationary
 from dgorl.estimator.store.tuning import STORE
 from dgorl.estimator.tracking.initiation.proposals import Initiation, Origin
 from dgorl.estimator.tracking.track import Track
@@ -125,7 +126,7 @@ def rule_on_pose(step: Step, world: Track | None, key: SegmentKey, records: Pose
         elif not compared.has_heading and (completed := _keep_position(compared, fix, step.now)) is not None:
             initiation = Initiation.GIVES_HEADING
             fix = completed
-        elif validation.of_pose and not pose.is_repeated:
+        elif not pose.is_repeated and (validation.of_pose or _is_under_way(step, world, key, records)):
             initiation = Initiation.DISPUTED
     report(EventKind.INITIATION, [key], Origin.OPERATOR, initiation, **numbers)
     return Ruling(initiation, pose, fix, validation.of_peers)
@@ -168,6 +169,17 @@ def _is_only_attempt(track: Track, key: SegmentKey, records: PoseRecords) -> boo
     tests = track.fix_tests
     is_operators = key in tests.by_operator and not tests.pose_origins[key].has_moved and not tests.accepted
     return is_operators or records[key].is_unverified
+
+
+def _is_under_way(step: Step, track: Track, key: SegmentKey, records: PoseRecords) -> bool:
+    """Return whether a robot drives on a pose that its ranges could validate, unless obstacles block them for now.
+
+    That takes anchors, or two robots with poses of their own. An operator's earlier pose of this robot is one.
+    """
+    tests = track.fix_tests
+    has_witness = tests.is_surveyed or len(find_sources(records) | (tests.by_operator & {key})) > 1
+    is_measured = key in tests.links and tests.links[key].is_measured_at(step.now)
+    return has_witness and is_measured and not is_stationary(step.segments[key], step.now - 1.0, step.now)
 
 
 def _compare(step: Step, track: Track, key: SegmentKey, fix: Fix) -> _Comparison:
