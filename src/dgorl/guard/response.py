@@ -77,9 +77,7 @@ class Latency:
         earlier = self._velocities
         self._velocities = self._follow(stamp - elapsed_s / 2, acceleration * elapsed_s)
         # A base that stands may be blocked, and a steady one fits every delay.
-        if abs(velocity) <= _STANDING or earlier.count(earlier[0]) == self._velocities.count(earlier[0]) == len(
-            earlier
-        ):
+        if abs(velocity) <= _STANDING or len({*earlier, *self._velocities}) == 1:
             return
         errors = [abs((one + other) / 2 - velocity) ** 2 for one, other in zip(earlier, self._velocities, strict=True)]
         if max(errors) - min(errors) > _STANDING**2:
@@ -97,10 +95,9 @@ class Latency:
         followed = []
         for delay, velocity in zip(_DELAYS, self._velocities, strict=True):
             command = commands[bisect_right(stamps, stamp - delay) - 1]
-            size = abs(command - velocity)
-            followed.append(
-                command if size <= largest_change else velocity + (command - velocity) * largest_change / size
-            )
+            change = command - velocity
+            size = abs(change)
+            followed.append(command if size <= largest_change else velocity + change * largest_change / size)
         return followed
 
 
