@@ -238,7 +238,8 @@ class DeadReckoning:
 @lru_cache(maxsize=64)
 def _cross(factors: tuple[float, float, float]) -> Array:
     """Return the factors (3, 3) on a covariance whose variances are multiplied by these."""
-    return np.sqrt(np.outer(factors, factors))
+    crossed: Array = np.sqrt(np.outer(factors, factors))
+    return crossed
 
 
 def _measure_gyro_turn(core: _core.Segment, until: float) -> tuple[float, float] | None:

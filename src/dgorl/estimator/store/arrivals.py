@@ -11,6 +11,9 @@ RANGES_KEPT = 4
 _LINKS_KEPT = 10_000
 """Tags come and go, so the ranges of more links than these are forgotten."""
 
+type _Seconds[M] = defaultdict[int, list[M]]
+"""Measurements by the whole second in which they are complete."""
+
 
 class Arrivals:
     """Collects measurements from any thread without a lock. Only one thread at a time may call :meth:`take`."""
@@ -55,9 +58,8 @@ class RecentOdometry:
     """
 
     def __init__(self) -> None:
-        self._odometry: defaultdict[str, defaultdict[int, list[Movement]]] = defaultdict(partial(defaultdict, list))
-        self._samples: defaultdict[str, defaultdict[int, list[YawRate]]] = defaultdict(partial(defaultdict, list))
-        """The measurements of each robot, by the whole second in which they are complete."""
+        self._odometry: defaultdict[str, _Seconds[Movement]] = defaultdict(partial(defaultdict, list))
+        self._samples: defaultdict[str, _Seconds[YawRate]] = defaultdict(partial(defaultdict, list))
         self._newest: dict[str, Movement | YawRate] = {}
         self._ranges: defaultdict[tuple[str, str], deque[Range]] = defaultdict(partial(deque, maxlen=RANGES_KEPT))
 
@@ -100,13 +102,17 @@ class RecentOdometry:
         """Drop the measurements outside a span of seconds. ``offsets`` are added to the timestamps of each robot."""
         if len(self._ranges) > _LINKS_KEPT:
             self._ranges.clear()
-        for robot, seconds in (*self._odometry.copy().items(), *self._samples.copy().items()):
-            offset = offsets.get(robot, 0.0) if offsets else 0.0
-            for second in list(seconds):
-                if not since - 1 < second + offset <= until:
-                    seconds.pop(second, None)
+        _keep(self._odometry, since, until, offsets or {})
+        _keep(self._samples, since, until, offsets or {})
 
 
-def _select[M](seconds: dict[int, list[M]], since: float, until: float) -> list[list[M]]:
+def _keep[M](robots: dict[str, _Seconds[M]], since: float, until: float, offsets: Mapping[str, float]) -> None:
+    for robot, seconds in robots.copy().items():
+        for second in list(seconds):
+            if not since - 1 < second + offsets.get(robot, 0.0) <= until:
+                seconds.pop(second, None)
+
+
+def _select[M](seconds: _Seconds[M], since: float, until: float) -> list[list[M]]:
     """Return the measurements of the whole seconds that overlap a span."""
     return [each for second, each in seconds.copy().items() if since - 1 < second <= until]
