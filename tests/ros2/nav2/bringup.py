@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.docs.pages import ROOT
+from tests.ros2.partner import RELAY_PYTHON
 from tests.support.commandline import INTERRUPTED
 
 
@@ -20,7 +21,7 @@ def install_package(folder: Path) -> dict[str, str]:
     places = [f"--prefix={prefix}", f"--install-data={prefix}", f"--install-lib={prefix / 'python'}"]
     options = [f"--install-scripts={prefix / 'lib/dgorl_ros'}", "--single-version-externally-managed", "--record=files"]
     subprocess.run(
-        [sys.executable, "setup.py", "install", *places, *options], cwd=source, check=True, capture_output=True
+        [RELAY_PYTHON, "setup.py", "install", *places, *options], cwd=source, check=True, capture_output=True
     )
     paths = {"AMENT_PREFIX_PATH": prefix, "PYTHONPATH": prefix / "python", "PATH": Path(sys.executable).parent}
     return INTERRUPTED | {name: f"{path}{os.pathsep}{os.environ.get(name, path)}" for name, path in paths.items()}
