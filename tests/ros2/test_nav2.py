@@ -4,6 +4,7 @@ from contextlib import ExitStack
 from importlib.util import find_spec
 from math import dist, inf
 from pathlib import Path
+from shutil import which
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -15,7 +16,7 @@ from tests.ros2.nav2.site import STATIONS
 if TYPE_CHECKING:
     from tests.ros2.nav2.shift import Robot, Shift
 
-HAS_NAV2 = all(map(find_spec, ("nav2_msgs", "ros2launch")))
+HAS_NAV2 = find_spec("nav2_msgs") is not None and which("ros2") is not None
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not HAS_NAV2, reason="Nav2 is not installed; this test needs navigation2 and nav2_bringup"),
@@ -29,9 +30,8 @@ WRONG_CLICK = np.array([0.0, 0.0, 1.5])
 HARMLESS_SPEED_M_S = 0.15
 OPERATOR_DELAY_S = 10.0
 """The time until an operator notices an accident."""
-VALIDATION_S = 15.0
-"""By this time, the ranges have validated a clicked pose. Before that, the next click replaces it, so that an operator
-can correct a mistake. The count of goals does not ensure this time, because the peers reach goals during an outage."""
+SECOND_CLICK_S = 6.0
+"""A wrong click follows a right one after this time, so the robot has hardly driven by the right one."""
 
 
 def reach(shift: Shift, goals: int) -> None:
@@ -59,14 +59,13 @@ def measure_travel(shift: Shift, robot: Robot, seconds: float) -> float:
 
 
 def set_right_pose(shift: Shift, robot: Robot) -> None:
-    """End an accident with a careful click, after which the robot must drive again."""
+    """End an accident with a careful click, after which the robot must get its permit."""
     clicked_at = shift.now
     robot.console.click(robot.drivers.truth + CAREFUL_CLICK)
     shift.run_until(lambda: robot.console.stop_reason == "none", 30.0)
     print(f"It may drive {shift.now - clicked_at:.1f} s after the right click, with an error of {robot.error:.2f} m.")
     assert robot.error < robot.allowed_error
     shift.kidnapped = None
-    wait_for_speed(shift, robot)
 
 
 def set_first_poses(shift: Shift) -> None:
@@ -107,15 +106,23 @@ def click_carelessly(shift: Shift, robot: Robot) -> None:
 
 
 def click_wrongly(shift: Shift, robot: Robot) -> None:
-    """Give a driving robot a wrong heading, with which it would soon hit a wall."""
-    shift.run(VALIDATION_S)
-    wait_for_speed(shift, robot)
+    """Give a robot a wrong heading, with which it would soon hit a wall."""
+    print(f"The robot has a speed of {robot.drivers.commanded_speed:.2f} m/s at the wrong click.")
     robot.console.click(robot.drivers.truth + WRONG_CLICK)
     driven = measure_travel(shift, robot, OPERATOR_DELAY_S)
     print(f"The robot drove {driven:.2f} m after the wrong click.")
     assert robot.console.stop_reason == "pose_disputed"
     assert all(each.error < each.allowed_error for each in shift.robots.values())
     set_right_pose(shift, robot)
+    wait_for_speed(shift, robot)
+
+
+def click_rightly_then_wrongly(shift: Shift, robot: Robot) -> None:
+    """Rescue a robot that has no pose, and give it a wrong heading as it sets off."""
+    wrong_at = shift.now + SECOND_CLICK_S
+    set_right_pose(shift, robot)
+    shift.run(wrong_at - shift.now)
+    click_wrongly(shift, robot)
 
 
 def kidnap(shift: Shift, robot: Robot, *, has_anchors: bool) -> None:
@@ -137,6 +144,7 @@ def kidnap(shift: Shift, robot: Robot, *, has_anchors: bool) -> None:
     shift.run_until(robot.console.call("moved").done, 10.0)
     shift.run(2.0)
     set_right_pose(shift, robot)
+    wait_for_speed(shift, robot)
 
 
 def lose_pose(shift: Shift, robot: Robot) -> None:
@@ -157,7 +165,6 @@ def lose_pose(shift: Shift, robot: Robot) -> None:
     assert robot.console.spin_request.result().accepted
     assert robot.console.stop_reason != "none"
     assert se2.between(place, robot.drivers.truth) == pytest.approx(0.0, abs=0.01)
-    set_right_pose(shift, robot)
 
 
 @pytest.mark.parametrize("has_anchors", [True, False], ids=["anchors", "fixes"])
@@ -174,7 +181,9 @@ def test_robots_reach_their_goals_without_touching_a_wall(tmp_path: Path, domain
         click_carelessly(shift, shift.robots["r1"])
         reach(shift, 20)
         lose_pose(shift, shift.robots["r2"])
+        click_rightly_then_wrongly(shift, shift.robots["r2"])
         reach(shift, 26)
+        wait_for_speed(shift, shift.robots["r2"])
         click_wrongly(shift, shift.robots["r2"])
         reach(shift, 32)
         kidnap(shift, shift.robots["r2"], has_anchors=has_anchors)
