@@ -91,8 +91,8 @@ class Drivers:
 
     def publish_fix(self) -> None:
         pose = self._random.normal(self.truth, FIX_SIGMAS).tolist()
-        upper = np.diag(FIX_SIGMAS**2)[np.triu_indices(3)].tolist()
-        self._publish("fix", messages.stamped_pose(messages.header(self._now, "map"), pose, upper))
+        covariance = np.diag(FIX_SIGMAS**2)
+        self._publish("fix", messages.stamped_pose(messages.header(self._now, "map"), pose, covariance))
 
     def _publish(self, topic: str, message: messages.Message) -> None:
         self._node.publish(f"/{self._name}/{topic}", message)
