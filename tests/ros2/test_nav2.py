@@ -167,13 +167,17 @@ def lose_pose(shift: Shift, robot: Robot) -> None:
     assert se2.between(place, robot.drivers.truth) == pytest.approx(0.0, abs=0.01)
 
 
-@pytest.mark.parametrize("has_anchors", [True, False], ids=["anchors", "fixes"])
-def test_robots_reach_their_goals_without_touching_a_wall(tmp_path: Path, domain: int, has_anchors: bool) -> None:
+@pytest.mark.parametrize(
+    ("has_anchors", "has_guard"), [(True, False), (False, False), (True, True)], ids=["anchors", "fixes", "guard"]
+)
+def test_robots_reach_their_goals_without_touching_a_wall(
+    tmp_path: Path, domain: int, has_anchors: bool, has_guard: bool
+) -> None:
     from tests.ros2.nav2.shift import Shift  # It imports Nav2's messages.
 
     stations = {"r1": 0, "r2": 3} if has_anchors else {"r1": 0, "r2": 2, "r3": 4}
     with ExitStack() as stack:
-        shift = Shift(stack, tmp_path, domain, stations, has_anchors=has_anchors)
+        shift = Shift(stack, tmp_path, domain, stations, has_anchors=has_anchors, has_guard=has_guard)
         set_first_poses(shift)
         reach(shift, 6)
         restart_node(shift, shift.robots["r2"])
@@ -189,3 +193,16 @@ def test_robots_reach_their_goals_without_touching_a_wall(tmp_path: Path, domain
         kidnap(shift, shift.robots["r2"], has_anchors=has_anchors)
         reach(shift, GOALS)
         assert max(shift.limited_speeds) == pytest.approx(HARMLESS_SPEED_M_S)
+
+
+@pytest.mark.parametrize("has_guard", [False, True], ids=["costmap", "guard"])
+def test_oncoming_robots_pass_each_other(tmp_path: Path, domain: int, has_guard: bool) -> None:
+    from tests.ros2.nav2.shift import Shift
+
+    with ExitStack() as stack:
+        stations = {"r1": 0, "r2": 3}
+        shift = Shift(stack, tmp_path, domain, stations, has_anchors=True, has_guard=has_guard, oncoming=["r2"])
+        set_first_poses(shift)
+        for goals in (7, 14, 21, 28):
+            reach(shift, goals)
+        assert all(robot.console.goals >= len(STATIONS) for robot in shift.robots.values())

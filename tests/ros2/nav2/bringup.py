@@ -34,6 +34,7 @@ class Bringup:
         self._log = folder / f"{robot}.log"
         command = ["ros2", "launch", "dgorl_ros", "nav2.launch.py", f"robot:={robot}", f"namespace:={robot}"]
         command += ["team:=team.yaml", "topic_map:=topics.yaml", "nav2_params:=nav2.yaml", "use_sim_time:=true"]
+        command += ["dgorl_params:=dgorl.yaml"] if (folder / "dgorl.yaml").exists() else []
         with self._log.open("wb") as log:
             self._process = subprocess.Popen(
                 command, cwd=folder, env=environment, stdout=log, stderr=log, start_new_session=True

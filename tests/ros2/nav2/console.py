@@ -11,6 +11,7 @@ from geometry_msgs.msg import PoseWithCovarianceStamped
 from nav2_msgs.action import NavigateToPose, Spin
 from nav2_msgs.msg import SpeedLimit
 from rclpy.action import ActionClient
+from std_msgs.msg import String
 from std_srvs.srv import Trigger
 from tf2_msgs.msg import TFMessage
 
@@ -29,7 +30,7 @@ RVIZ_COVARIANCE = np.diag([0.25, 0.25, 0.0, 0.0, 0.0, 0.0685]).ravel()
 class Console:
     """Sends a robot from station to station, and repeats a goal that Nav2 rejects or aborts."""
 
-    def __init__(self, name: str, partner: Partner, station: int) -> None:
+    def __init__(self, name: str, partner: Partner, station: int, *, is_oncoming: bool) -> None:
         self.T_map_odom: Array | None = None
         self.node_time = inf
         """The time on the clock of DGORL's node in seconds, according to its newest transform."""
@@ -42,7 +43,12 @@ class Console:
         self.reached: list[tuple[float, float]] = []
         self.spin_request: Any = None
         """The future of the goal's handle, after :meth:`spin`."""
-        self._station = station + 1
+        self.interventions: Counter[str] = Counter()
+        """The number of guarded commands for each cause of the guard. An unchanged command has an empty one."""
+        self.goals = 0
+        """The number of goals that the robot has reached."""
+        self._direction = -1 if is_oncoming else 1
+        self._station = station + self._direction
         self._request: Any = None
         self._result: Any = None
         self._wants_spin = False
@@ -57,6 +63,7 @@ class Console:
         node.create_subscription(DiagnosticArray, f"/{name}/dgorl/{name}/status", self._take_status, 10)
         node.create_subscription(PoseWithCovarianceStamped, f"/{name}/amcl_pose", self._take_pose, 10)
         node.create_subscription(SpeedLimit, f"/{name}/dgorl/{name}/speed_limit", self._take_speed_limit, 10)
+        node.create_subscription(String, f"/{name}/dgorl/{name}/guard", self._take_intervention, 10)
         # rclpy can lose the answer to a goal that another thread than its executor's has sent.
         node.create_timer(DISPATCH_S, self._dispatch)
 
@@ -99,7 +106,8 @@ class Console:
         outcome = self._result.result()
         self._result = None
         if outcome.status == GoalStatus.STATUS_SUCCEEDED:
-            self._station += 1
+            self._station += self._direction
+            self.goals += 1
             self.reached.append(goal)
         else:
             self.aborts[outcome.result.error_code] += 1
@@ -116,6 +124,9 @@ class Console:
 
     def _take_speed_limit(self, message: Any) -> None:
         self.has_speed_limit = message.speed_limit > 0
+
+    def _take_intervention(self, message: Any) -> None:
+        self.interventions[message.data.partition(":")[0]] += 1
 
     def _take_status(self, message: Any) -> None:
         for entry in message.status:

@@ -2,7 +2,8 @@
 
 import csv
 import time
-from collections.abc import Callable, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from itertools import combinations
@@ -46,6 +47,12 @@ OWN_PARAMETERS = {
     "lifecycle_manager_navigation": {"bond_timeout": 0.0},
     "/**": {"bond_heartbeat_period": 0.0},
 }
+GUARD_PARAMETERS = {"/**": {"guard": "cmd_vel_monitored"}}
+MONITOR_BEFORE_GUARD = {"collision_monitor": {"cmd_vel_out_topic": "cmd_vel_monitored"}}
+
+
+def as_parameter_file(nodes: Mapping[str, object]) -> dict[str, object]:
+    return {node: {"ros__parameters": values} for node, values in nodes.items()}
 
 
 @dataclass(frozen=True)
@@ -69,10 +76,21 @@ class Robot:
 
 
 class Shift:
-    """Robots that start at the ``stations`` of the site. Without anchors, r1 has fixes."""
+    """Robots that start at the ``stations`` of the site. Without anchors, r1 has fixes.
+
+    The ``oncoming`` robots drive the round trip in the opposite direction.
+    """
 
     def __init__(
-        self, stack: ExitStack, folder: Path, domain: int, stations: Mapping[str, int], *, has_anchors: bool
+        self,
+        stack: ExitStack,
+        folder: Path,
+        domain: int,
+        stations: Mapping[str, int],
+        *,
+        has_anchors: bool,
+        has_guard: bool,
+        oncoming: Collection[str] = (),
     ) -> None:
         self.misses: list[float] = []
         """The true distance in meters from each goal that Nav2 has reached."""
@@ -88,7 +106,7 @@ class Shift:
         self._steps = 1
         self._due = 0.0
         self._anchors = site.ANCHORS if has_anchors else {}
-        self._write_files(folder, list(stations))
+        self._write_files(folder, list(stations), has_guard=has_guard)
         # After a failure, `dgorl run JOURNAL --truth groundtruth.csv` shows where the errors were.
         self._truth = csv.writer(stack.enter_context((folder / "groundtruth.csv").open("w", encoding="utf-8")))
         self._truth.writerow(["t", "robot", "x", "y", "theta"])
@@ -99,7 +117,7 @@ class Shift:
         self.robots = {
             name: Robot(
                 Drivers(name, self._node, (*site.STATIONS[station], 0.5), [*stations, *self._anchors], seed=station),
-                Console(name, partner, station),
+                Console(name, partner, station, is_oncoming=name in oncoming),
                 stack.enter_context(closing(Bringup(name, folder, environment))),
                 has_anchors,
             )
@@ -125,13 +143,14 @@ class Shift:
         """Return the score. The errors are those of the robots without fixes, while they may drive."""
         errors = np.percentile(self._errors or [np.nan], [50, 95, 100]).round(2)
         states = {name: (each.console.stop_reason, dict(each.console.aborts)) for name, each in self.robots.items()}
+        causes = sum((each.console.interventions for each in self.robots.values()), Counter[str]())
         slowed = len(self.limited_speeds) / max(self._permitted_steps, 1)
         return (
             f"{self.now:.0f} s: {len(self.misses)} goals, missed by at most {max(self.misses, default=0):.2f} m; "
             f"errors at 50, 95 and 100 % {errors} m; least gap to a wall {self._clearance:.2f} m, "
             f"and to a peer {self._separation:.2f} m; stop reasons and aborts {states}; "
             f"slowed for {slowed:.0%} of the time, to at most {max(self.limited_speeds, default=0):.2f} m/s"
-        )
+        ) + (f"; guarded commands {dict(causes)}" if causes else "")
 
     def _wait_for_step(self) -> None:
         """Keep to real time. On a busy computer, slow down so that the nodes keep up."""
@@ -179,7 +198,7 @@ class Shift:
         self._separation = min([self._separation, *gaps])
         assert min(self._clearance, self._separation) > 0, f"a collision among {positions}, at {self.describe()}"
 
-    def _write_files(self, folder: Path, names: list[str]) -> None:
+    def _write_files(self, folder: Path, names: list[str], *, has_guard: bool) -> None:
         team = {
             "team": "site",
             "robots": names,
@@ -192,6 +211,9 @@ class Shift:
         if not self._anchors:
             robots["r1"]["fix"] = {"topic": "fix", "owns_tf": False}
         topics = {"robots": robots, "ranges": {"/{from}/uwb/{to}": {"value": "range", "sigma": RANGE_SIGMA_M}}}
-        nav2 = {node: {"ros__parameters": values} for node, values in OWN_PARAMETERS.items()}
-        for name, content in (("team", team), ("topics", topics), ("nav2", nav2)):
+        files = {"team": team, "topics": topics, "nav2": as_parameter_file(OWN_PARAMETERS)}
+        if has_guard:
+            files["nav2"] = as_parameter_file(OWN_PARAMETERS | MONITOR_BEFORE_GUARD)
+            files["dgorl"] = as_parameter_file(GUARD_PARAMETERS)
+        for name, content in files.items():
             (folder / f"{name}.yaml").write_text(yaml.safe_dump(content), "utf-8")
