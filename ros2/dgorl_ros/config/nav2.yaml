@@ -7,6 +7,7 @@ map_server:
 bt_navigator:
   ros__parameters:
     odom_topic: odom # The default ignores the namespace.
+    default_server_timeout: 1000 # With the default of 20 ms, goals fail on a busy computer.
 
 controller_server:
   ros__parameters:
