@@ -59,9 +59,8 @@ def score_team(log: Log, faults: Faults, until: float, warmup_s: float = WARMUP_
                 stamp = np.array([report.stamp])
                 ego_pose, peer_pose = (truth_at(log.truth, robot, stamp)[0] for robot in (report.robot, name))
                 error = np.array(peer.pose[:2]) - se2.between(ego_pose, peer_pose)[:2]
-                xx, xy, _, yy, _, _ = peer.covariance
                 squares.append(float(error @ error))
-                nees.append(float(error @ np.linalg.solve([[xx, xy], [xy, yy]], error)))
+                nees.append(float(error @ np.linalg.solve(peer.covariance[:2, :2], error)))
         team.close()
     return Scores(
         float(np.mean(located)),

@@ -12,6 +12,7 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from dgorl.errors import LogError, OutputError
+from dgorl.findings import Code
 from dgorl.logs import formats
 from dgorl.logs.log import Log, in_order
 from dgorl.logs.stamps import TOO_FEW_TIMESTAMPS
@@ -100,7 +101,11 @@ def small_logs(draw: st.DrawFn) -> Log:
 @given(small_logs())
 @settings(max_examples=40, deadline=None, derandomize=True)
 def test_small_logs(log: Log) -> None:
-    assert_same(log, round_trip(log))
+    read = round_trip(log)
+    # Random heights can sink like those that point down, which every reader reports and leaves out.
+    sunk_at = {fault.robot: fault.since for fault in read.faults if fault.code is Code.HEIGHT_INVERTED}
+    kept = (m for m in log.measurements if not (isinstance(m, Height) and m.stamp >= sunk_at.get(m.robot, np.inf)))
+    assert_same(dataclasses.replace(log, measurements=tuple(kept)), read)
 
 
 @pytest.mark.long
