@@ -91,7 +91,7 @@ def expand(
     graph = replace(graph, ties=select_ties(step.dead_reckoned, graph.keys, graph.body[graph.newest]))
     k = view.configuration.candidates
     # The search treats each trajectory as a rigid shape, which the coarse graph preserves between its poses.
-    shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), graph.drift(), step.seed)
+    shapes = shapes_of(graph, graph.start(rigid_shapes(step, union, components)), step.seed)
     coarse = coarsen(graph, shapes.poses)
     optima = None
     if before is not None:
@@ -100,7 +100,7 @@ def expand(
         values = np.array([graph.values_of(h.calibration) for h in before.hypotheses])
         if new:
             starts, values = add_new_components(step, graph, starts, new, k), values[0]
-        tried = coarse.improve(coarse.optimize(starts, values)) if new else coarse.resume(starts, values)
+        tried = coarse.search(starts, values, len(starts)) if new else coarse.resume(starts, values)
         optima = distinct(graph.optimize(*coarse.whole(tried)))
         if tuple(groups) == before.groups and has_rested(step, before):
             return build_hypothesis_set(step, graph, optima, union, base, before)
@@ -131,7 +131,9 @@ def _add_variations(graph: HypothesisGraph, optima: Optima, starts: Array) -> Op
     """
     if not len(starts):
         return optima
-    return distinct(concatenate_optima(optima, graph.optimize(starts, optima.values[0])))
+    tried = graph.optimize(starts, optima.values[0], SEARCH.coarse_tolerance, SEARCH.variation_iterations)
+    new = select_new_optima(optima, tried, len(starts))
+    return distinct(concatenate_optima(optima, graph.optimize(new.poses, new.values))) if len(new.mass) else optima
 
 
 def _choose_first_keyframe(step: Step, before: HypothesisSet | None, since: float) -> int:
@@ -174,8 +176,7 @@ def _search(
 
     All guesses are optimized on the cheap ``coarse`` graph, and only the best few on the full one.
     """
-    tried = coarse.optimize(starts, values)
-    found = coarse.improve(distinct(tried, SEARCH.refined_guesses, np.inf))
+    found = coarse.search(starts, values, SEARCH.refined_guesses)
     if optima is None:
         return distinct(
             graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses, SEARCH.coarse_pruning_margin)))

@@ -13,7 +13,8 @@ from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.candidates.bodies import binned
-from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
+from dgorl.estimator.expansion.hypotheses import distinct
+from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, Reached, hypothesis_graph_of
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.calibration.effects import Effects
 from dgorl.estimator.optimization.graph.component import Component, Step, with_links
@@ -62,10 +63,14 @@ class CoarseGraph:
         offset = self.offset + (0.0 if self.bending is None else self.bending.change(found.values)[..., :3])
         return se2.compose(found.poses[:, self.anchor], offset), found.values
 
-    def optimize(self, starts: Array, values: Array | None = None) -> Optima:
-        """Optimize the coarse graph with convex robust kernels, from initial guesses (B, N, 3) of the full graph."""
+    def search(self, starts: Array, values: Array | None, limit: int) -> Optima:
+        """Return the optima that the best ``limit`` distinct ones under convex kernels lead to.
+
+        ``starts`` (B, N, 3) are initial guesses of the full graph, and ``values`` is their calibration.
+        """
         limits = SEARCH.coarse_tolerance, SEARCH.coarse_iterations
-        return self.convex.optimize(self.coarse(starts), values, *limits, calibrates=False)
+        reached = self.convex.descend(self.coarse(starts), values, *limits, calibrates=False)
+        return self.improve(distinct(self.convex.weigh(_select_promising(reached)), limit, np.inf))
 
     def resume(self, starts: Array, values: Array) -> Optima:
         """Optimize the coarse graph from earlier solutions (B, N, 3) of the full graph, with their calibration."""
@@ -74,6 +79,19 @@ class CoarseGraph:
     def improve(self, found: Optima) -> Optima:
         """Refine optima that were found with convex robust kernels, now using the configured kernels."""
         return self.graph.optimize(found.poses, found.values, SEARCH.coarse_tolerance, 2 * SEARCH.coarse_iterations)
+
+
+def _select_promising(reached: Reached) -> Reached:
+    """Drop the copies of an optimum and the hopeless ones, because weighing a guess costs more than optimizing it."""
+    left = np.argsort(reached.cost, kind="stable")
+    best = reached.cost[left[0]]
+    left = left[~(reached.cost[left] > best + SEARCH.hopeless_ratio * abs(best) + SEARCH.hopeless_nats)]
+    kept = []
+    while len(left):
+        kept.append(left[0])
+        difference = se2.between(reached.poses[left[0], None].repeat(len(left) - 1, axis=0), reached.poses[left[1:]])
+        left = left[1:][np.abs(difference).max(axis=(1, 2)) > SEARCH.copy_tolerance]
+    return Reached(*(each[kept] for each in reached))
 
 
 def coarsen(graph: HypothesisGraph, poses: Array) -> CoarseGraph:

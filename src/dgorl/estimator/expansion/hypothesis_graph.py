@@ -9,11 +9,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from math import pi
+from typing import NamedTuple
 
 import numpy as np
 
 from dgorl import _core, se2
-from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift, bin_measurements, drift
+from dgorl.estimator.expansion.candidates.bodies import Drift, drift
 from dgorl.estimator.expansion.dead_reckoned import Tie, weigh_ties
 from dgorl.estimator.expansion.own_calibration import OwnCalibration, can_calibrate, find_own_calibration
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -28,6 +29,14 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
+
+
+class Reached(NamedTuple):
+    """The poses (B, N, 3), the calibration (B, p) and the cost (B,) that B initial guesses have reached."""
+
+    poses: Array
+    values: Array
+    cost: Array
 
 
 @dataclass(frozen=True)
@@ -146,42 +155,50 @@ class HypothesisGraph:
         values: Array | None = None,
         tolerance: float = SEARCH.hypothesis_tolerance,
         iterations: int = SEARCH.hypothesis_iterations,
-        *,
-        calibrates: bool = True,
     ) -> Optima:
-        """Optimize the graph from each of the initial guesses (B, N, 3), and weigh the optima.
+        """Return the weighed optima that :meth:`descend` reaches. Raises Undetermined if a pose is undetermined."""
+        return self.weigh(self.descend(starts, values, tolerance, iterations))
+
+    def descend(
+        self, starts: Array, values: Array | None, tolerance: float, iterations: int, *, calibrates: bool = True
+    ) -> Reached:
+        """Optimize the graph from each of the initial guesses (B, N, 3).
 
         The calibration starts at ``values`` (B, p) or (p,), and stays there unless ``calibrates``. ``tolerance`` is the
-        step tolerance in meters and radians, and ``iterations`` limits the linear solves for each guess. Raises
-        Undetermined if the graph leaves a pose undetermined.
+        step tolerance in meters and radians, and ``iterations`` limits the linear solves for each guess.
         """
         values = self.values_of() if values is None else values
         values = np.broadcast_to(values, (len(starts), values.shape[-1]))
-        weak = self.newest, self.soft, np.tile(self.pi, (len(self.soft), 1))
+        if self._border is not None:
+            return Reached(*self._border.optimize(starts, values, calibrates, iterations, tolerance))
+        found = self.graph.optimize(starts, max_iterations=iterations, step_tolerance=tolerance)
+        return Reached(np.asarray(found.poses), values, np.asarray(found.cost))
+
+    def weigh(self, reached: Reached) -> Optima:
+        """Return optima with their covariances and masses. Raises Undetermined if a pose is undetermined."""
+        poses, values, cost = reached
+        weak = self.newest, self.soft, self.pi[None].repeat(len(self.soft), axis=0)
         if self._border is None:
-            found = self.graph.optimize(starts, max_iterations=iterations, step_tolerance=tolerance)
-            poses, cost = np.asarray(found.poses), np.asarray(found.cost)
             logdet, covariance = self.graph.evidence(poses, *weak)
             considered = np.zeros_like(covariance)
         else:
-            poses, values, cost = self._border.optimize(starts, values, calibrates, iterations, tolerance)
             logdet, covariance, considered = self._border.evidence(poses, values, *weak)
-        relative = se2.between(poses[:, self.window.problem.fixed], poses[:, self.newest])
-        mass = -cost - logdet / 2 + weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
+        relative = se2.between(poses[:, self._gauge], poses[:, self.newest])
+        mass = -cost - logdet / 2
+        if self.ties:
+            mass += weigh_ties(self.ties, relative, covariance, self.pi[0] ** -0.5)
         pivots = self.window.pivots_of(self.window.layout)
         return Optima(poses, cost, mass, relative, covariance, values, considered, pivots)
 
+    @cached_property
+    def _gauge(self) -> Indices:
+        """The index of the fixed pose, once for each segment."""
+        return self.window.problem.fixed.nonzero()[0].repeat(len(self.newest))
+
+    @cached_property
     def drift(self) -> Drift:
-        """Return the accumulated odometry uncertainty at every pose of the graph."""
+        """The accumulated odometry uncertainty at every pose of the graph."""
         return drift(self.window.problem, [(first, count) for first, _, count in self.window.layout.values()])
-
-    def bin_measurements(self, body: Indices, poses: Array, noise: Drift) -> list[BinnedMeasurements]:
-        """Return the measurements between bodies, averaged in time bins.
-
-        ``body`` (N,) gives the body index of each pose, or −1 to ignore it. ``poses`` (N, 3) are in their bodies'
-        frames, and ``noise`` is their odometry uncertainty.
-        """
-        return bin_measurements(self.window.problem, self.window.stamps, body, poses, noise)
 
 
 def hypothesis_graph_of(

@@ -76,6 +76,16 @@ class SearchTuning:
     """The step tolerance on the coarse graph, in meters and radians. Its optima are only initial guesses."""
     coarse_iterations: int = 20
     """The maximum number of linear solves for one optimum of the coarse graph."""
+    copy_tolerance: float = 0.1
+    """Two guesses have reached the same optimum if no pose differs by more than this, in meters and radians."""
+    hopeless_ratio: float = 4.0
+    hopeless_nats: float = 100.0
+    """A guess is dropped if its convex cost exceeds the best one by this multiple of it, plus this much.
+
+    The margin is wide, because that cost knows no blocked link and no calibration.
+    """
+    variation_iterations: int = 8
+    """A variation of the best optimum is dropped unless it is new and plausible after this many linear solves."""
     large_component_iterations: int = 100
     """The iteration limit when a large component is optimized on its coarse graph."""
 

@@ -76,7 +76,7 @@ def verify(
     graph = hypothesis_graph_of(view, union, [(key,) for key in keys], step.now, calibrates=True)
     if graph.calibration is None and all(s.kind == "rssi" for s in graph.window.problem.scalars):
         return None  # RSSI needs minutes to tell two solutions apart.
-    shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
+    shapes = shapes_of(graph, graph.start(union), step.seed)
     coarse = coarsen(graph, shapes.poses)
     start = np.concatenate([extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
     values = graph.values_of(tracked.view.sensors.calibration)
@@ -86,9 +86,7 @@ def verify(
     scratch = shapes.starts(search_from_scratch(shapes, view.configuration.candidates)[: SEARCH.coarse_guesses])
     near = near_best(step, graph, held)
     first = np.repeat([graph.values_of(), held.values[0]], [len(scratch), len(near)], axis=0)
-    found = coarse.improve(
-        distinct(coarse.optimize(np.concatenate([scratch, near]), first), SEARCH.refined_guesses, np.inf)
-    )
+    found = coarse.search(np.concatenate([scratch, near]), first, SEARCH.refined_guesses)
     found = concatenate_optima(coarse.resume(held.poses, held.values), found)
     optima = distinct(graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses)), SEARCH.coarse_tolerance))
 

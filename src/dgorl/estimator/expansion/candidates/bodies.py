@@ -8,6 +8,7 @@ guesses for the full factor graph, which uses every measurement and can deform e
 from dataclasses import dataclass
 
 import numpy as np
+from numpy.typing import NDArray
 
 from dgorl import _core, se2
 from dgorl.estimator.expansion.tuning import SEARCH
@@ -37,6 +38,22 @@ class BinnedMeasurements:
     distance: Array
     slope: Array
     loss: Loss
+
+    def around(self, body: int, arrangement: Array, is_placed: NDArray[np.bool_]) -> BinnedMeasurements:
+        """Return the measurements between one body, which gets the index 1, and the placed ones, which become body 0.
+
+        ``arrangement`` (m, 3) has the poses of these, and zero for that body.
+        """
+        ends_there = self.j == body
+        rows = np.flatnonzero((ends_there & is_placed[self.i]) | ((self.i == body) & is_placed[self.j]))
+        j = ends_there[rows].astype(np.int64)
+        point_i = se2.compose(arrangement[self.i[rows]], self.point_i[rows])
+        point_j = se2.compose(arrangement[self.j[rows]], self.point_j[rows])
+        values = (each[rows] for each in (self.height, self.value, self.sigma, self.distance, self.slope))
+        height, value, sigma, distance, slope = values
+        return BinnedMeasurements(
+            self.kind, 1 - j, j, point_i, point_j, height, value, sigma, distance, slope, self.loss
+        )
 
 
 @dataclass(frozen=True)

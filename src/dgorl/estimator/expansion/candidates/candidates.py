@@ -1,8 +1,6 @@
 """Candidate poses of one body relative to another, found by particles and local optimization.
 
-Particles are drawn in the region where the measured ranges intersect. This module also scores how well the candidates a
-and b of two bodies fit together: θ(a, b) = log N(e; 0, s²I + J_a P_a J_aᵀ + J_b P_b J_bᵀ). Here e holds the residuals
-of the measurements between them, s is their σ, J their Jacobians and P the candidates' covariances.
+Particles are drawn in the region where the measured ranges intersect.
 """
 
 from dataclasses import dataclass
@@ -10,15 +8,15 @@ from math import sqrt
 from random import Random
 
 import numpy as np
-from numpy.typing import NDArray
 
-from dgorl import _core, se2
+from dgorl import _core
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, body_graph
 from dgorl.estimator.expansion.tuning import SEARCH
-from dgorl.estimator.optimization.problem import Indices
-from dgorl.estimator.optimization.residuals import errors, gradients, measures_distance
+from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.se2 import Array
-from dgorl.sensing.radio import MINIMUM_DISTANCE
+
+_Ranged = list[tuple[BinnedMeasurements, Array]]
+"""The measurements of each kind that gives a distance, with their end points (M, 4)."""
 
 
 @dataclass(frozen=True)
@@ -45,38 +43,33 @@ def candidates(
     exponent. ``pi`` (3,) is the information of the weak prior on the pose. ``warm`` (W, 3) holds previously known
     poses, which are optimized along with the sampled ones.
     """
-    anchors = _anchors(found, rng)
+    ends = [_find_ends(s) for s in found]
+    ranged = [each for each in zip(found, ends, strict=True) if measures_distance(each[0].kind)]
+    anchors = _anchors(ranged, rng)
     graph = body_graph(found, 2, radio)
-    spread = body_graph(found, 2, radio, _inflation(found, anchors[-1])) if len(anchors) else graph
-    return Candidates(*_core.find_candidates(graph, spread, anchors, _annuli(found), warm, pi, k))
+    spread = body_graph(found, 2, radio, _inflation(ends, anchors[-1])) if len(anchors) else graph
+    return Candidates(*_core.find_candidates(graph, spread, anchors, _annuli(ranged), warm, pi, k))
 
 
-def _ends(s: BinnedMeasurements, m: Indices) -> tuple[Array, Array]:
-    """Return the end points (M, 2) of the measurements with the indices ``m``, on trajectory 0 and on trajectory 1."""
-    forward = (s.i[m] == 0)[:, None]
-    a, b = s.point_i[m, :2], s.point_j[m, :2]
-    return np.where(forward, a, b), np.where(forward, b, a)
+def _find_ends(s: BinnedMeasurements) -> Array:
+    """Return the end points (M, 4) of some measurements, on trajectory 0 and then on trajectory 1."""
+    ends = np.concatenate([s.point_i[:, :2], s.point_j[:, :2]], axis=1)
+    return np.where((s.i == 0)[:, None], ends, ends[:, [2, 3, 0, 1]])
 
 
-def _anchors(found: list[BinnedMeasurements], rng: Random) -> Array:
+def _anchors(ranged: _Ranged, rng: Random) -> Array:
     """Choose up to two distance measurements, the middle and the newest in time, for sampling candidate poses.
 
     Each row (8,) of the result holds both sensor positions, the radius and relative σ of the measured circle, and two
     random offsets of the sampling grid.
     """
-    ranged = [s for s in found if measures_distance(s.kind)]
-    rows = [(s, m) for s in ranged for m in range(len(s.value))]
-    chosen = [rows[len(rows) // 2], rows[-1]] if len(rows) > 3 else rows[-1:]
-    anchors = np.zeros((len(chosen), 8))
-    for row, (s, m) in zip(anchors, chosen, strict=True):
-        (row[0:2],), (row[2:4],) = _ends(s, np.array([m]))
-        row[4:6] = _ring(
-            max(float(s.distance[m]), SEARCH.min_measured_distance_m),
-            float(s.sigma[m] / s.slope[m]),
-            float(s.height[m]),
-        )
-        row[6:] = rng.random(), rng.random()
-    return anchors
+    rows = [(s, ends, m) for s, ends in ranged for m in range(len(ends))]
+    anchors = []
+    for s, ends, m in [rows[len(rows) // 2], rows[-1]] if len(rows) > 3 else rows[-1:]:
+        distance = max(s.distance.item(m), SEARCH.min_measured_distance_m)
+        ring = _ring(distance, s.sigma.item(m) / s.slope.item(m), s.height.item(m))
+        anchors.append([*ends[m].tolist(), *ring, rng.random(), rng.random()])
+    return np.array(anchors).reshape(-1, 8)
 
 
 def _ring(distance: float, sigma: float, height: float) -> tuple[float, float]:
@@ -90,16 +83,15 @@ def _ring(distance: float, sigma: float, height: float) -> tuple[float, float]:
     return sqrt(square), min(distance * sigma / square, 1.0)
 
 
-def _annuli(found: list[BinnedMeasurements]) -> Array:
+def _annuli(ranged: _Ranged) -> Array:
     """Return the rings (R, 7) in which a few ranges, spread over time and robots, place a candidate pose.
 
     Each row holds both end points, their height difference, and the inner and outer radius, all in meters.
     """
-    ranged = [s for s in found if measures_distance(s.kind)]
-    step = max(sum(len(s.value) for s in ranged) // SEARCH.annulus_count, 1)
+    step = max(sum(len(ends) for _, ends in ranged) // SEARCH.annulus_count, 1)
     rings = [np.zeros((0, 7))]
-    for s in ranged:
-        m = np.arange(step // 2, len(s.value), step)
+    for s, ends in ranged:
+        m = slice(step // 2, None, step)
         distance = np.maximum(s.distance[m], SEARCH.min_measured_distance_m)
         width = np.exp(
             np.minimum(
@@ -107,78 +99,11 @@ def _annuli(found: list[BinnedMeasurements]) -> Array:
                 SEARCH.max_log_radius_ratio,
             )
         )
-        rings.append(np.column_stack([*_ends(s, m), s.height[m], distance / width, distance * width]))
+        rings.append(np.column_stack([ends[m], s.height[m], distance / width, distance * width]))
     return np.concatenate(rings)
 
 
-def _inflation(found: list[BinnedMeasurements], anchor: Array) -> Array:
+def _inflation(ends: list[Array], anchor: Array) -> Array:
     """Return the variance (M,) in m² to add to each range, because a sampled pose may be half a grid cell off."""
-    parts = []
-    for s in found:
-        _, on_b = _ends(s, np.arange(len(s.value)))
-        lever = np.sum((on_b - anchor[2:4]) ** 2, axis=1)
-        parts.append((0.06 * anchor[4]) ** 2 + 0.08**2 * lever)
-    return np.concatenate(parts)
-
-
-def compatibility(
-    found: list[BinnedMeasurements], bodies: tuple[int, int], a: Candidates, b: Candidates, radio: tuple[float, float]
-) -> Array:
-    """Return the log likelihood (k_a, k_b) of the measurements between two trajectories, for all their candidate poses.
-
-    ``bodies`` holds the indices of the two trajectories. The result is 0 if they have no measurements.
-    """
-    theta = np.zeros((len(a), len(b)))
-    for s in found:
-        forward = (s.i == bodies[0]) & (s.j == bodies[1])
-        rows = np.flatnonzero(forward | ((s.i == bodies[1]) & (s.j == bodies[0])))
-        if not len(rows):
-            continue
-        rows = rows[np.linspace(0, len(rows) - 1, min(SEARCH.max_compared_measurements, len(rows))).astype(np.int64)]
-        swap = ~forward[rows]
-        on_a = np.where(swap[:, None], s.point_j[rows], s.point_i[rows])
-        on_b = np.where(swap[:, None], s.point_i[rows], s.point_j[rows])
-        e, jac_a, jac_b = _residual(s, rows, swap, a.poses[:, None], b.poses[None], on_a, on_b, radio)
-        spread = jac_a @ a.covariance[:, None] @ jac_a.swapaxes(-1, -2)
-        spread += jac_b @ b.covariance[None] @ jac_b.swapaxes(-1, -2)
-        spread[..., np.arange(len(rows)), np.arange(len(rows))] += s.sigma[rows] ** 2
-        root = np.linalg.cholesky(spread)
-        white = np.linalg.solve(root, e[..., None])[..., 0]
-        theta -= np.sum(white**2, axis=-1) / 2 + np.log(np.diagonal(root, axis1=-2, axis2=-1)).sum(axis=-1)
-    return theta
-
-
-def _residual(
-    s: BinnedMeasurements,
-    rows: Indices,
-    swap: NDArray[np.bool_],
-    T_a: Array,
-    T_b: Array,
-    on_a: Array,
-    on_b: Array,
-    radio: tuple[float, float],
-) -> tuple[Array, Array, Array]:
-    """Return measurement residuals (k_a, k_b, M) and Jacobians (..., M, 3) for all candidate poses of two robots.
-
-    The Jacobians refer to right perturbations of ``T_a`` (k_a, 1, 3) and ``T_b`` (1, k_b, 3).
-    """
-    p_a, p_b = se2.compose(T_a[..., None, :], on_a), se2.compose(T_b[..., None, :], on_b)
-    turned, height = swap[:, None], s.height[rows]
-    ends = np.where(turned, p_b, p_a), np.where(turned, p_a, p_b)
-    # The residuals are in the unit of the measurement, and their gradients refer to the difference of the end points.
-    e = errors(s.kind, s.value[rows], ends, height, radio, MINIMUM_DISTANCE)
-    slope = gradients(s.kind, p_a[..., :2] - p_b[..., :2], height, radio, MINIMUM_DISTANCE)
-    # Apply the chain rule from the end points to the poses of their bodies.
-    jac_a, jac_b = _slope_by_pose(slope, T_a, on_a), -_slope_by_pose(slope, T_b, on_b)
-    if not measures_distance(s.kind):
-        jac_a[..., ~swap, 2] -= 1.0
-        jac_b[..., swap, 2] -= 1.0
-    return e, jac_a, jac_b
-
-
-def _slope_by_pose(slope: Array, T: Array, on: Array) -> Array:
-    """Convert gradients (..., M, 2) with respect to body points into gradients with respect to the pose T (..., 3)."""
-    rotation = se2.rotation(T[..., 2])
-    arm = on[:, :2] @ rotation.swapaxes(-1, -2)
-    turn = slope[..., 1] * arm[..., 0] - slope[..., 0] * arm[..., 1]
-    return np.concatenate([slope @ rotation, turn[..., None]], axis=-1)
+    lever = np.sum((np.concatenate(ends)[:, 2:] - anchor[2:4]) ** 2, axis=1)
+    return np.asarray((0.06 * anchor[4]) ** 2 + 0.08**2 * lever)

@@ -16,7 +16,8 @@ import numpy as np
 from dgorl import se2
 from dgorl.estimator.expansion.candidates.best_graphs import BestGraphs
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements
-from dgorl.estimator.expansion.candidates.candidates import Candidates, candidates, compatibility
+from dgorl.estimator.expansion.candidates.candidates import Candidates, candidates
+from dgorl.estimator.expansion.candidates.compatibility import score_pairs
 from dgorl.estimator.expansion.guesses.reflections import Reflections, relative_to_first
 from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima
@@ -41,10 +42,7 @@ def search_from_scratch(shapes: Shapes, k: int) -> Array:
     poses_by_body = {j: find_candidate_poses(shapes, np.zeros((shapes.size, 3)), [reference], j, k) for j in members}
     members = [j for j in members if len(poses_by_body[j])]
     unary = [poses_by_body[j].mass for j in members]
-    pairwise = {
-        (x, y): compatibility(shapes.found, (a, b), poses_by_body[a], poses_by_body[b], shapes.radio)
-        for y, b in enumerate(members) for x, a in enumerate(members[:y])
-    }  # fmt: skip
+    pairwise = score_pairs(shapes.found, members, [poses_by_body[j] for j in members], shapes.radio)
     arrangements, scores = [], []
     for score, chosen in islice(BestGraphs(unary, pairwise), SEARCH.max_candidate_graphs):
         arrangement = np.zeros((shapes.size, 3))
@@ -96,13 +94,11 @@ def find_candidate_poses(
 
     ``arrangement`` (m, 3) holds these poses. ``warm`` (W, 3) holds additional initial guesses to try.
     """
-    role = np.full(shapes.size, -1)
-    role[placed] = 0
-    role[j] = 1
+    is_placed = np.zeros(shapes.size, bool)
+    is_placed[placed] = True
     at = arrangement.copy()
     at[j] = 0.0
-    poses = se2.compose(at[shapes.graph.body], shapes.poses)
-    found = shapes.graph.bin_measurements(role[shapes.graph.body], poses, shapes.noise)
+    found = [near for each in shapes.found if len((near := each.around(j, at, is_placed)).value)]
     rng = _make_random_stream(shapes, j)
     return candidates(found, shapes.radio, shapes.graph.pi, k, rng, np.zeros((0, 3)) if warm is None else warm)
 
@@ -114,16 +110,16 @@ def reseed(shapes: Shapes, reflections: Reflections) -> Array:
     one's mirror image in the line through its neighbors.
     """
     here = np.zeros((shapes.size, 3))
-    arrangements: list[tuple[float, Array]] = []
-    for j in range(shapes.size):
+    arrangements = []
+    losses = []
+    for j, mirrored in enumerate(reflections.list_other_sides()):
         others = [b for b in range(shapes.size) if b != j]
-        found = find_candidate_poses(shapes, here, others, j, SEARCH.reseed_candidates, reflections.other_side(j))
-        for pose, mass in zip(found.poses, found.mass - found.mass[:1], strict=True):
-            arrangement = here.copy()
-            arrangement[j] = pose
-            arrangements.append((float(mass), relative_to_first(arrangement)))
-    arrangements.sort(key=lambda item: -item[0])
-    return np.array([arrangement for _, arrangement in arrangements]).reshape(-1, shapes.size, 3)
+        found = find_candidate_poses(shapes, here, others, j, SEARCH.reseed_candidates, mirrored)
+        moved = np.zeros((len(found), shapes.size, 3))
+        moved[:, j] = found.poses
+        arrangements.append(moved)
+        losses.append(found.mass[:1] - found.mass)
+    return relative_to_first(np.concatenate(arrangements)[np.concatenate(losses).argsort(kind="stable")])
 
 
 def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
@@ -140,8 +136,7 @@ def sample_near(shapes: Shapes, best: Optima, count: int) -> Array:
     draws = normal * 2.0 * np.sqrt(np.maximum(values, 0.0)) @ vectors.T
     newest = best.poses[0][graph.newest[rows]]
     moved = se2.compose(newest, draws.reshape(count, shapes.size, 3))
-    at = se2.compose(moved, se2.inverse(newest))
-    return se2.between(at[:, :1], at)
+    return relative_to_first(se2.compose(moved, se2.inverse(newest)))
 
 
 def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
@@ -150,7 +145,7 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
     They are its mirror image, mirror images of some of its robots, random samples around it, and new poses for single
     robots.
     """
-    near = shapes_of(graph, optima.poses[0], graph.drift(), step.seed)
+    near = shapes_of(graph, optima.poses[0], step.seed)
     reflections = Reflections(near)
     poses_by_body = [
         reflections.mirror_image(),
@@ -163,7 +158,7 @@ def near_best(step: Step, graph: HypothesisGraph, optima: Optima) -> Array:
 
 def mirror_guess(step: Step, graph: HypothesisGraph, poses: Array) -> Array:
     """Return the initial guess (1, N, 3) that is the mirror image of a solution's ``poses`` (N, 3)."""
-    shapes = shapes_of(graph, poses, graph.drift(), step.seed)
+    shapes = shapes_of(graph, poses, step.seed)
     return shapes.starts(Reflections(shapes).mirror_image())
 
 
@@ -189,7 +184,7 @@ def add_new_components(step: Step, graph: HypothesisGraph, starts: Array, fresh:
     placed = [j for j in range(len(graph.bodies)) if j not in fresh]
     grown = []
     for start in starts[: max(SEARCH.full_guesses // k, 1)]:
-        shapes = shapes_of(graph, start, graph.drift(), step.seed)
+        shapes = shapes_of(graph, start, step.seed)
         found = add_remaining_bodies(shapes, np.zeros((1, shapes.size, 3)), np.zeros(1), placed, k)
         grown.append(shapes.starts(found))
     return np.concatenate(grown)[: 2 * SEARCH.full_guesses]

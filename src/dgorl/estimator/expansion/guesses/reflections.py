@@ -7,7 +7,7 @@ ranges give the distance but not the side. The two solutions differ by a local d
 is too small to appear as different candidate poses.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from itertools import combinations
 from typing import NamedTuple
 
@@ -19,21 +19,22 @@ from dgorl.estimator.expansion.guesses.shapes import Shapes
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.graph.window import Window
+from dgorl.estimator.optimization.problem import Indices
 from dgorl.estimator.optimization.residuals import measures_distance
 from dgorl.estimator.store.segments import SegmentKey
 from dgorl.se2 import Array
 
 
-def relative_to_first(arrangement: Array) -> Array:
-    """Express m poses (m, 3) relative to the first of them, which fixes the gauge."""
-    return se2.between(np.broadcast_to(arrangement[0], arrangement.shape), arrangement)
+def relative_to_first(arrangements: Array) -> Array:
+    """Express the m poses of arrangements (B, m, 3) relative to the first of each, which fixes the gauge."""
+    return se2.between(arrangements[:, :1], arrangements)
 
 
 class Reflections:
     """Generates mirrored variations of a hypothesis, whose m rigid trajectories (bodies) must share one frame.
 
     For each body, it holds the center (m, 2) and the direction (m,) of the principal axis, oriented along its travel.
-    For each of the M ranges, it holds both body indices (M,), the end points (M, 3) in the common frame, the distance
+    For each of the M ranges, it holds both body indices (M,), the end points (M,) as complex numbers, the distance
     (M,), and the height (M,) of the first point above the second. Lengths are in meters.
     """
 
@@ -41,12 +42,14 @@ class Reflections:
         ranged = [s for s in shapes.found if measures_distance(s.kind)]
         self._i = np.concatenate([np.zeros(0, np.int64), *(s.i for s in ranged)])
         self._j = np.concatenate([np.zeros(0, np.int64), *(s.j for s in ranged)])
-        self._at_i = np.concatenate([np.zeros((0, 3)), *(s.point_i for s in ranged)])
-        self._at_j = np.concatenate([np.zeros((0, 3)), *(s.point_j for s in ranged)])
+        self._at_i = np.concatenate([np.zeros(0, complex), *(_to_complex(s.point_i) for s in ranged)])
+        self._at_j = np.concatenate([np.zeros(0, complex), *(_to_complex(s.point_j) for s in ranged)])
         self._distance = np.concatenate([np.zeros(0), *(s.distance for s in ranged)])
         self._height = np.concatenate([np.zeros(0), *(s.height for s in ranged)])
-        self._linked = np.zeros((shapes.size, shapes.size), bool)
-        self._linked[self._i, self._j] = self._linked[self._j, self._i] = True
+        self._neighbors = [set[int]() for _ in range(shapes.size)]
+        for i, j in set(zip(self._i.tolist(), self._j.tolist(), strict=True)):
+            self._neighbors[i].add(j)
+            self._neighbors[j].add(i)
         self._middle, self._angle = _axes(shapes)
 
     def mirror_image(self) -> Array:
@@ -56,16 +59,18 @@ class Reflections:
         """
         return self._reflect(self._middle[:1], self._angle[:1])
 
-    def other_side(self, j: int) -> Array:
-        """Return rigid motions (W, 3) that mirror trajectory j in the line through its neighbors, with W headings."""
-        known, origin, direction = self._lines(np.arange(len(self._linked))[None] == j)
-        if not known[0]:
-            return np.zeros((0, 3))
-        there = self._reflect(origin, direction)[0, j]
-        turns = np.arange(SEARCH.tried_headings) * 2 * np.pi / SEARCH.tried_headings
-        at = se2.compose(there, np.array([*self._middle[j], 0.0]))
-        spun = se2.compose(at, np.column_stack([np.zeros((SEARCH.tried_headings, 2)), turns]))
-        return se2.compose(spun, np.array([*-self._middle[j], 0.0]))
+    def list_other_sides(self) -> list[Array]:
+        """Return for each trajectory the rigid motions (W, 3) that mirror it in the line through its neighbors.
+
+        They have W different headings. There are none without such a line.
+        """
+        alone = np.eye(len(self._neighbors), dtype=bool)
+        known, origin, direction = self._lines(alone)
+        middle = np.column_stack([self._middle, np.zeros(len(alone))])
+        at = se2.compose(self._reflect(origin, direction)[alone], middle)
+        turns = np.outer(np.arange(SEARCH.tried_headings), [0.0, 0.0, 2 * np.pi / SEARCH.tried_headings])
+        motions = se2.compose(se2.compose(at[:, None], turns), -middle[:, None])
+        return [each if is_known else each[:0] for each, is_known in zip(motions, known, strict=True)]
 
     def mirror_subsets(self) -> Array:
         """Return B sets of rigid motions (B, m, 3) of the m trajectories, each of which mirrors a few of them.
@@ -73,11 +78,11 @@ class Reflections:
         They are mirrored in the line through the robots to which they have ranges. The sets that fit the ranges best
         come first.
         """
-        groups = np.array(list(self._find_groups())).reshape(-1, len(self._linked))
+        groups = self._find_groups()
         known, origin, direction = self._lines(groups)
         moved = np.where(groups[known][..., None], self._reflect(origin[known], direction[known]), 0.0)
-        best = np.argsort([self._misfit(arrangement) for arrangement in moved], kind="stable")[: SEARCH.max_reflections]
-        return np.array([relative_to_first(moved[k]) for k in best]).reshape(-1, len(self._linked), 3)
+        best = np.argsort(self._measure_misfits(moved, groups[known]), kind="stable")[: SEARCH.max_reflections]
+        return relative_to_first(moved[best])
 
     def _lines(self, groups: NDArray[np.bool_]) -> tuple[NDArray[np.bool_], Array, Array]:
         """Fit a line through the points to which each of S subsets of the m trajectories has measured ranges.
@@ -86,16 +91,19 @@ class Reflections:
         and its direction (S,) in radians. A line needs at least two points. Its direction is their principal axis, θ =
         ½ atan2(2 s_xy, s_xx − s_yy).
         """
-        i, j = groups[:, self._i], groups[:, self._j]
-        is_neighbor = np.concatenate([~i & j, i & ~j], axis=1).astype(float)
-        points = np.concatenate([self._at_i[:, :2], self._at_j[:, :2]])
-        middle = points.mean(axis=0) if len(points) else np.zeros(2)
-        x, y = (points - middle).T
-        count = is_neighbor.sum(axis=1)
-        sums = is_neighbor @ np.column_stack([x, y, x * x, y * y, x * y]) / np.maximum(count, 1.0)[:, None]
+        points = np.concatenate([self._at_i, self._at_j])
+        middle = points.mean() if len(points) else 0j
+        x = points.real - middle.real
+        y = points.imag - middle.imag
+        size = len(self._neighbors)
+        pairs = np.concatenate([self._j * size + self._i, self._i * size + self._j])
+        moments = np.array([np.bincount(pairs, each, size * size) for each in (None, x, y, x * x, y * y, x * y)])
+        sums = (groups[:, :, None] & ~groups[:, None]).reshape(-1, size * size) @ moments.T
+        count = sums[:, 0]
+        sums = sums[:, 1:] / np.maximum(count, 1.0)[:, None]
         mean_x, mean_y, xx, yy, xy = sums.T
         direction = np.arctan2(2 * (xy - mean_x * mean_y), xx - mean_x**2 - yy + mean_y**2) / 2
-        return count >= 2, sums[:, :2] + middle, direction
+        return count >= 2, sums[:, :2] + np.array([middle.real, middle.imag]), direction
 
     def _reflect(self, origin: Array, direction: Array) -> Array:
         """Return the rigid motions (S, m, 3) that approximately mirror the m trajectories in each of S lines.
@@ -109,61 +117,73 @@ class Reflections:
         moved = image - np.einsum("sbij,bj->sbi", se2.rotation(theta), self._middle)
         return np.concatenate([moved, theta[..., None]], axis=2)
 
-    def _misfit(self, arrangement: Array) -> float:
-        """Return the mean clipped range error in meters when the m trajectories have the poses (m, 3)."""
-        at_i = se2.compose(arrangement[self._i], self._at_i)[:, :2]
-        at_j = se2.compose(arrangement[self._j], self._at_j)[:, :2]
-        off = np.abs(np.hypot(np.hypot(*(at_i - at_j).T), self._height) - self._distance)
-        return float(np.minimum(off, SEARCH.max_reflection_error_m).mean())
+    def _measure_misfits(self, arrangements: Array, is_moved: NDArray[np.bool_]) -> Array:
+        """Return by how many meters each of S arrangements (S, m, 3) raises the sum of the clipped range errors.
 
-    def _find_groups(self) -> Iterator[NDArray[np.bool_]]:
-        """Yield a mask (m,) for each subset of the m trajectories that could be mirrored on its own.
+        They move only the marked trajectories (S, m).
+        """
+        which, rows = np.nonzero(is_moved[:, self._i] | is_moved[:, self._j])
+        shifts = _to_complex(arrangements).ravel()
+        turns = np.exp(1j * arrangements[..., 2]).ravel()
+        i = which * len(self._neighbors) + self._i[rows]
+        j = which * len(self._neighbors) + self._j[rows]
+        apart = shifts[i] + turns[i] * self._at_i[rows] - shifts[j] - turns[j] * self._at_j[rows]
+        before = self._clip_errors(self._at_i - self._at_j, slice(None))
+        return np.bincount(which, self._clip_errors(apart, rows) - before[rows], len(arrangements)).astype(float)
+
+    def _clip_errors(self, apart: NDArray[np.complex128], rows: Indices | slice) -> Array:
+        expected = np.sqrt(apart.real**2 + apart.imag**2 + self._height[rows] ** 2)
+        return np.minimum(np.abs(expected - self._distance[rows]), SEARCH.max_reflection_error_m)
+
+    def _find_groups(self) -> NDArray[np.bool_]:
+        """Return the masks (S, m) of the subsets of the m trajectories that could be mirrored on their own.
 
         A subset either has up to three trajectories that ranges connect, or is connected to the rest through only two
         others.
         """
-        size = len(self._linked)
-        known: set[tuple[int, ...]] = set()
+        size = len(self._neighbors)
+        parts: list[tuple[int, ...]] = []
         for few in range(1, 4 if size <= SEARCH.max_bodies_for_triples else 3):
-            parts = [list(part) for part in combinations(range(size), few) if self._is_connected(part)]
+            parts += filter(self._is_connected, combinations(range(size), few))
             if few == 2:
                 parts += [part for cut in combinations(range(size), 2) for part in self._split_without(cut)]
-            for part in map(tuple, parts):
-                if part in known or 2 * len(part) > size:
-                    continue
-                known.add(part)
-                side = np.zeros(size, bool)
-                side[list(part)] = True
-                yield side
+        parts = [part for part in dict.fromkeys(parts) if 2 * len(part) <= size]
+        groups = np.zeros((len(parts), size), bool)
+        groups[[row for row, part in enumerate(parts) for _ in part], [k for part in parts for k in part]] = True
+        return groups
 
     def _is_connected(self, part: tuple[int, ...]) -> bool:
         """Return whether ranges connect the trajectories with these indices, of which there are at most three."""
-        return bool(self._linked[np.ix_(part, part)].sum() >= 2 * (len(part) - 1))
+        return sum([b in self._neighbors[a] for a, b in combinations(part, 2)]) >= len(part) - 1
 
-    def _split_without(self, cut: tuple[int, ...]) -> list[list[int]]:
+    def _split_without(self, cut: tuple[int, ...]) -> list[tuple[int, ...]]:
         """Return the connected sets of trajectories that remain without ``cut``, or an empty list if there is one."""
-        left = set(range(len(self._linked))) - set(cut)
+        left = set(range(len(self._neighbors))).difference(cut)
         parts = []
         while left:
-            part, reach = set(), {min(left)}
-            while reach:
-                part |= reach
-                reach = {int(b) for b in np.flatnonzero(self._linked[sorted(reach)].any(axis=0))} & left - part
-            left -= part
-            parts.append(sorted(part))
+            part = [min(left)]
+            left.remove(part[0])
+            for body in part:
+                reached = self._neighbors[body] & left
+                left -= reached
+                part.extend(reached)
+            parts.append(tuple(sorted(part)))
         return parts if len(parts) > 1 else []
+
+
+def _to_complex(poses: Array) -> NDArray[np.complex128]:
+    return poses[..., 0] + 1j * poses[..., 1]
 
 
 def _axes(shapes: Shapes) -> tuple[Array, Array]:
     """Return the center (m, 2) of each rigid trajectory, and the angle (m,) of its principal axis along its travel."""
-    middle, angle = np.zeros((shapes.size, 2)), np.zeros(shapes.size)
-    for b in range(shapes.size):
-        path = shapes.poses[shapes.graph.body == b]
-        middle[b] = path[:, :2].mean(axis=0)
-        axis = np.linalg.svd(path[:, :2] - middle[b], full_matrices=False)[2][0]
-        heading = np.array([np.cos(path[:, 2]).mean(), np.sin(path[:, 2]).mean()])
-        angle[b] = np.arctan2(axis[1], axis[0]) + (np.pi if axis @ heading < 0 else 0.0)
-    return middle, angle
+    is_own = shapes.graph.body == np.arange(shapes.size)[:, None]
+    shares = is_own / is_own.sum(axis=1, keepdims=True)
+    positions = _to_complex(shapes.poses)
+    middle = shares @ positions
+    angle = np.angle(shares @ (positions - middle[shapes.graph.body]) ** 2) / 2
+    is_reversed = (shares @ np.exp(1j * shapes.poses[:, 2]) * np.exp(-1j * angle)).real < 0
+    return np.column_stack([middle.real, middle.imag]), angle + np.pi * is_reversed
 
 
 class ClosePass(NamedTuple):

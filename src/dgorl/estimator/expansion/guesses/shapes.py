@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from dgorl import se2
-from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, Drift
+from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements, bin_measurements
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph
 from dgorl.se2 import Array
 
@@ -14,13 +14,12 @@ from dgorl.se2 import Array
 class Shapes:
     """The robots' trajectories as rigid shapes, called bodies, which the search for poses translates and rotates.
 
-    Robots whose relative poses are already known form one body. ``poses`` (N, 3) are in their bodies' frames, and
-    ``noise`` is their odometry uncertainty. ``found`` holds the measurements between the bodies, averaged in time bins.
+    Robots whose relative poses are already known form one body. ``poses`` (N, 3) are in their bodies' frames.
+    ``found`` holds the measurements between the bodies, averaged in time bins.
     """
 
     graph: HypothesisGraph
     poses: Array
-    noise: Drift
     seed: tuple[int, ...]
     found: list[BinnedMeasurements]
 
@@ -43,6 +42,7 @@ class Shapes:
         return se2.compose(arrangements[:, self.graph.body], self.poses[None])
 
 
-def shapes_of(graph: HypothesisGraph, poses: Array, noise: Drift, seed: tuple[int, ...]) -> Shapes:
+def shapes_of(graph: HypothesisGraph, poses: Array, seed: tuple[int, ...]) -> Shapes:
     """Treat the trajectories ``poses`` (N, 3) of a graph as rigid shapes, and collect the measurements between them."""
-    return Shapes(graph, poses, noise, seed, graph.bin_measurements(graph.body, poses, noise))
+    window = graph.window
+    return Shapes(graph, poses, seed, bin_measurements(window.problem, window.stamps, graph.body, poses, graph.drift))

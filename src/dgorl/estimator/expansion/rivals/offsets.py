@@ -169,9 +169,9 @@ def _widen(own: OwnCalibration, shortest: ShortestRanges) -> Calibration:
 def search_anew(step: Step, graph: HypothesisGraph, coarse: CoarseGraph, poses: Array, values: Array) -> Optima:
     """Return the optima of a coarse graph that are found from scratch, with the calibration ``values`` (p,)."""
     shifted = replace(graph, window=graph.window_at(values))
-    shapes = shapes_of(shifted, poses, graph.drift(), step.seed)
+    shapes = shapes_of(shifted, poses, step.seed)
     starts = shapes.starts(search_from_scratch(shapes, step.view.configuration.candidates)[: SEARCH.refined_guesses])
-    return coarse.improve(distinct(coarse.optimize(starts, values), SEARCH.full_guesses, np.inf))
+    return coarse.search(starts, values, SEARCH.full_guesses)
 
 
 def _refine(graph: HypothesisGraph, coarse: CoarseGraph, optima: Optima) -> Optima:

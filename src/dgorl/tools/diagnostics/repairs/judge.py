@@ -206,11 +206,11 @@ def _search(data: _Data, guess: Paths, *, from_scratch: bool, is_thorough: bool)
     union = side_by_side([single_component(segment, start, end) for segment in chosen])
     try:
         graph = hypothesis_graph_of(view, union, [(segment.key,) for segment in chosen], end, calibrates=True)
-        shapes = shapes_of(graph, graph.start(union), graph.drift(), step.seed)
+        shapes = shapes_of(graph, graph.start(union), step.seed)
         coarse = coarsen(graph, shapes.poses)
 
         def optimize(starts: Array, values: Array | None = None) -> Optima:
-            return coarse.improve(distinct(coarse.optimize(starts, values), SEARCH.full_guesses, np.inf))
+            return coarse.search(starts, values, SEARCH.full_guesses)
 
         known = _as_start(guess, union)
         best = None if known is None else coarse.resume(graph.start(known)[None], graph.values_of())

@@ -197,7 +197,7 @@ def shapes_of(starts: Array, reverse: tuple[bool, ...], curve: float = 0.0) -> S
     hypothesis_set = SimpleNamespace(
         body=body, bodies=tuple((k,) for k in range(len(starts))), window=SimpleNamespace(world=None)
     )
-    return Shapes(hypothesis_set, np.array(poses), None, (0, 0), [])
+    return Shapes(hypothesis_set, np.array(poses), (0, 0), [])
 
 
 @pytest.mark.parametrize("reverse", [(False,) * 3, (True, False, True)])

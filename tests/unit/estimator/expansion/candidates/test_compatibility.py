@@ -3,12 +3,15 @@
 The reference computes that density with finite differences.
 """
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
 from dgorl import se2
 from dgorl.estimator.expansion.candidates.bodies import BinnedMeasurements
-from dgorl.estimator.expansion.candidates.candidates import Candidates, compatibility
+from dgorl.estimator.expansion.candidates.candidates import Candidates
+from dgorl.estimator.expansion.candidates.compatibility import score_pairs
 from dgorl.estimator.expansion.tuning import SEARCH
 from dgorl.estimator.optimization.problem import Loss
 from tests.support.twin import random_information
@@ -16,6 +19,10 @@ from tests.support.twin import random_information
 Array = np.ndarray
 RADIO = (-38.0, 2.7)
 BODIES = (2, 5)
+
+
+def compatibility(found, bodies, a, b, radio):
+    return score_pairs(found, bodies, [a, b], radio)[0, 1]
 
 
 def random_candidates(rng: np.random.Generator, count: int, spread: float) -> Candidates:
@@ -101,6 +108,21 @@ def test_without_measurements_all_candidates_are_equally_compatible():
     np.testing.assert_array_equal(
         compatibility([random_measurements(rng, "range", 6)], (7, 8), a, b, RADIO), np.zeros((2, 3))
     )
+
+
+@pytest.mark.parametrize("kind", ["range", "bearing"])
+def test_each_pair_of_a_team_has_the_score_that_it_has_alone(kind):
+    """The pairs differ in their numbers of candidates and of measurements."""
+    rng = np.random.default_rng(5)
+    i = rng.choice(4, 70, p=[0.6, 0.25, 0.1, 0.05])
+    s = replace(random_measurements(rng, kind, 70), i=i, j=(i + rng.integers(1, 3, 70)) % 5)
+    bodies = [3, 0, 1, 4]
+    candidates = [random_candidates(rng, count, 0.1) for count in (2, 5, 1, 3)]
+    scores = score_pairs([s], bodies, candidates, RADIO)
+    assert len(scores) == 6
+    for (x, y), theta in scores.items():
+        alone = compatibility([s], (bodies[x], bodies[y]), candidates[x], candidates[y], RADIO)
+        np.testing.assert_allclose(theta, alone, rtol=1e-9)
 
 
 def test_the_true_poses_are_the_most_compatible():

@@ -212,7 +212,7 @@ def test_the_coarse_optimum_is_near_the_full_optimum(seed):
     store, _ = team(noise=1.0, odometry_sigma=0.02, seed=seed)
     graph, poses = hypothesis_set(store)
     coarse = coarse_of(graph, poses)
-    full, coarse_result = graph.optimize(poses[None]), coarse.improve(coarse.optimize(poses[None]))
+    full, coarse_result = graph.optimize(poses[None]), coarse.search(poses[None], None, 1)
     step = se2.between(full.relative[0, 1:], coarse_result.relative[0, 1:]).ravel()
     sigma = np.sqrt(np.diag(full.covariance[0, 3:, 3:]))
     assert (np.abs(step) < 1.5 * sigma).all()
@@ -227,7 +227,7 @@ def test_the_coarse_optimum_is_near_the_full_optimum(seed):
 
 
 def shapes(graph: HypothesisGraph, poses: Array, seed: int = 0) -> Shapes:
-    return shapes_of(graph, poses, graph.drift(), (seed, 6))
+    return shapes_of(graph, poses, (seed, 6))
 
 
 def largest_difference(expected: Array, guesses: Array) -> float:
