@@ -102,6 +102,8 @@ class SearchTuning:
     offset_checkpoints: int = 3
     offset_window_s: float = 90.0
     """While wide offsets may fit, they are weighed once in this many checkpoints, by the data of this many seconds."""
+    negligible_offset_nats: float = 1.0
+    """Wide offsets that gain less on the coarse graph, and give the same distances, skip the full graph."""
     usual_shortest_distance_m: float = 3.0
     """The first guess of a wide offset is that the shortest ranges have this true length."""
     guessed_levels: int = 3
@@ -167,6 +169,8 @@ class SearchTuning:
     """A verification searches the data of this many seconds."""
     max_verified_segments: int = 8
     """A larger component is verified in neighborhoods of this many segments."""
+    coarse_accuracy_share: float = 0.5
+    """A solution stands at once if all optima of the coarse graph lie within this share of the accuracy from it."""
     contradiction_nats: float = 14.0
     """A solution is contradicted if another one lowers the cost of the recent data by this much."""
     blocked_nats_per_s: float = 0.5

@@ -3,7 +3,7 @@
 The search takes no prior, NLOS label, exclusion, scale or offset from the tracked solution. That solution is optimized
 on the same graph, with its newest poses held by their covariance. It is contradicted if another optimum has a much
 lower cost and fits the data. If the recent data cannot tell, as on a straight road, both costs are similar and the
-tracked solution stands.
+tracked solution stands. The full graph is needed only if the coarse one has an optimum elsewhere.
 """
 
 from collections.abc import Sequence
@@ -20,9 +20,9 @@ from dgorl import _core, se2
 from dgorl.configuration import StatusLimits
 from dgorl.estimator.events import EventKind, collect_events, report
 from dgorl.estimator.expansion.beam import build_hypothesis_set
-from dgorl.estimator.expansion.coarse_graph import coarsen
+from dgorl.estimator.expansion.coarse_graph import CoarseGraph, coarsen
 from dgorl.estimator.expansion.guesses.candidate_graphs import near_best, search_from_scratch, side_by_side
-from dgorl.estimator.expansion.guesses.shapes import shapes_of
+from dgorl.estimator.expansion.guesses.shapes import Shapes, shapes_of
 from dgorl.estimator.expansion.hypotheses import HypothesisSet, concatenate_optima, distinct
 from dgorl.estimator.expansion.hypothesis_graph import HypothesisGraph, Optima, hypothesis_graph_of
 from dgorl.estimator.expansion.own_calibration import without_own
@@ -80,18 +80,20 @@ def verify(
     coarse = coarsen(graph, shapes.poses)
     start = np.concatenate([extend_back(tracked, key, component, union.sequences[key].first) for key in keys])
     values = graph.values_of(tracked.view.sensors.calibration)
-    prior = _hold(component, graph)
-    held = _with_prior(graph, prior).optimize(start[None], values, SEARCH.coarse_tolerance)
-
-    scratch = shapes.starts(search_from_scratch(shapes, view.configuration.candidates)[: SEARCH.coarse_guesses])
-    near = near_best(step, graph, held)
-    first = np.repeat([graph.values_of(), held.values[0]], [len(scratch), len(near)], axis=0)
-    found = coarse.search(np.concatenate([scratch, near]), first, SEARCH.refined_guesses)
-    found = concatenate_optima(coarse.resume(held.poses, held.values), found)
-    optima = distinct(graph.optimize(*coarse.whole(distinct(found, SEARCH.full_guesses)), SEARCH.coarse_tolerance))
-
+    resumed = coarse.resume(start[None], values)
+    contenders = _search(step, graph, shapes, coarse, resumed)
     newest = np.array([component.sequences[key].poses[-1] for key in keys])
-    agrees = _find_agreement(newest, optima.relative[0], view.configuration.status)
+    guesses = coarse.whole(contenders)
+    limits = view.configuration.status
+    rule = partial(report, EventKind.VERIFICATION, keys)
+    if not is_given_up and _are_near(newest, guesses[0][:, graph.newest], limits):
+        gain = resumed.cost[0] - contenders.cost[0]
+        rule(Ruling.SAME_POSES, gain_nats=gain, needed_nats=SEARCH.contradiction_nats, displaced=0)
+        return None
+
+    held = _with_prior(graph, _hold(component, graph)).optimize(start[None], values, SEARCH.coarse_tolerance)
+    optima = distinct(graph.optimize(*guesses, SEARCH.coarse_tolerance))
+    agrees = _find_agreement(newest, optima.relative[0], limits)
     gain = held.cost[0] - optima.cost[0]
     displaced = _find_displaced(agrees)
     # Any solution fits better if its poses are free. One that stems from known poses has never had that advantage.
@@ -99,7 +101,7 @@ def verify(
     if displaced:
         price += SEARCH.blocked_nats_per_s * max(_count_blocked(graph, held) - _count_blocked(graph, optima), 0)
     needed = price if displaced else SEARCH.contradiction_nats
-    rule = partial(report, EventKind.VERIFICATION, keys, gain_nats=gain, needed_nats=needed, displaced=len(displaced))
+    rule = partial(rule, gain_nats=gain, needed_nats=needed, displaced=len(displaced))
     if not is_given_up and (not displaced or gain < price):
         rule(Ruling.SMALL_GAIN if displaced else Ruling.SAME_POSES)
         return None
@@ -112,6 +114,15 @@ def verify(
     same = {(keys[a], keys[b]) for a, b in np.argwhere(agrees).tolist() if {a, b}.isdisjoint(displaced)}
     agreed = dict.fromkeys(same & hypothesis_set.agreed.keys(), SEARCH.confirmations)
     return Contradiction(replace(hypothesis_set, agreed=agreed), frozenset(keys[k] for k in displaced))
+
+
+def _search(step: Step, graph: HypothesisGraph, shapes: Shapes, coarse: CoarseGraph, tracked: Optima) -> Optima:
+    """Return the best optima of the coarse graph, of the ``tracked`` one and those from scratch and near it."""
+    scratch = shapes.starts(search_from_scratch(shapes, step.view.configuration.candidates)[: SEARCH.coarse_guesses])
+    near = near_best(step, graph, replace(tracked, poses=coarse.whole(tracked)[0]))
+    values = np.repeat([graph.values_of(), tracked.values[0]], [len(scratch), len(near)], axis=0)
+    found = coarse.search(np.concatenate([scratch, near]), values, SEARCH.refined_guesses)
+    return distinct(concatenate_optima(tracked, found), SEARCH.full_guesses)
 
 
 def _count_blocked(graph: HypothesisGraph, optima: Optima) -> int:
@@ -163,12 +174,20 @@ def _with_prior(graph: HypothesisGraph, prior: DensePrior) -> HypothesisGraph:
     return replace(graph, window=replace(graph.window, problem=replace(graph.window.problem, priors=(prior,))))
 
 
-def _find_agreement(old: Array, new: Array, limits: StatusLimits) -> NDArray[np.bool_]:
-    """Return for each pair (n, n) whether two sets of poses (n, 3) agree on where the robots see each other."""
+def _find_agreement(old: Array, new: Array, limits: StatusLimits, share: float = 1.0) -> NDArray[np.bool_]:
+    """Return for each pair (n, n) whether two sets of poses (n, 3) agree on where the robots see each other.
+
+    They may differ by a ``share`` of the accuracy.
+    """
     then, now = (se2.between(poses[:, None], poses)[..., :2] for poses in (old, new))
     accuracy = np.maximum(limits.accuracy, limits.accuracy_per_metre * np.linalg.norm(then, axis=2))
-    is_near = np.linalg.norm(then - now, axis=2) <= accuracy
+    is_near = np.linalg.norm(then - now, axis=2) <= share * accuracy
     return np.asarray(is_near & is_near.T)
+
+
+def _are_near(tracked: Array, optima: Array, limits: StatusLimits) -> bool:
+    """Return whether all coarse optima (B, n, 3) agree with the tracked poses (n, 3), with room for their errors."""
+    return all(_find_agreement(tracked, each, limits, SEARCH.coarse_accuracy_share).all() for each in optima)
 
 
 def _find_displaced(agrees: NDArray[np.bool_]) -> list[int]:

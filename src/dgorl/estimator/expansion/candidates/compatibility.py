@@ -36,7 +36,7 @@ def score_pairs(
     covariances = np.array([each.covariance[widest % len(each)] for each in candidates])
     theta = np.zeros((count, count, len(widest), len(widest)))
     for s in found:
-        place = np.full(max(*bodies, s.i.max(initial=0), s.j.max(initial=0)) + 1, -1)
+        place = np.full(np.concatenate([bodies, s.i, s.j]).max() + 1, -1)
         place[list(bodies)] = np.arange(count)
         first = np.minimum(place[s.i], place[s.j])
         second = np.maximum(place[s.i], place[s.j])
@@ -47,12 +47,10 @@ def score_pairs(
             y = second[rows[:, 0]]
             e, jac_x, jac_y = _linearize(s, rows, place[s.i[rows]] != x[:, None], poses[x], poses[y], radio)
             weights = (is_used / s.sigma[rows])[:, None, None]
-            spread = _whiten(jac_x, weights, covariances[x][:, :, None]) + _whiten(
-                jac_y, weights, covariances[y][:, None]
-            )
-            theta[x, y] += (
-                _log_density(e * weights, spread) - (is_used * np.log(s.sigma[rows])).sum(axis=1)[:, None, None]
-            )
+            spread = _whiten(jac_x, weights, covariances[x][:, :, None])
+            spread += _whiten(jac_y, weights, covariances[y][:, None])
+            log_sigmas = (is_used * np.log(s.sigma[rows])).sum(axis=1)
+            theta[x, y] += _log_density(e * weights, spread) - log_sigmas[:, None, None]
     return {(x, y): theta[x, y, : len(candidates[x]), : len(candidates[y])] for x, y in combinations(range(count), 2)}
 
 

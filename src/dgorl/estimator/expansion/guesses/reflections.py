@@ -133,7 +133,7 @@ class Reflections:
 
     def _clip_errors(self, apart: NDArray[np.complex128], rows: Indices | slice) -> Array:
         expected = np.sqrt(apart.real**2 + apart.imag**2 + self._height[rows] ** 2)
-        return np.minimum(np.abs(expected - self._distance[rows]), SEARCH.max_reflection_error_m)
+        return np.asarray(np.minimum(np.abs(expected - self._distance[rows]), SEARCH.max_reflection_error_m))
 
     def _find_groups(self) -> NDArray[np.bool_]:
         """Return the masks (S, m) of the subsets of the m trajectories that could be mirrored on their own.

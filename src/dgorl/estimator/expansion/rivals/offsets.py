@@ -6,6 +6,7 @@ only what it explains of the ranges that the narrow one cannot.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from math import hypot, tanh
 from typing import NamedTuple
 
@@ -56,10 +57,11 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> lis
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
     alike, unequal = find_shortest_ranges(coarse)
-    fits = _fit_widely(step, _Start(graph, coarse, start, narrow), alike, has_bodies=len(bodies) > 1)
+    fit = partial(_fit_widely, step, _Start(graph, coarse, start, narrow), has_bodies=len(bodies) > 1)
+    fits = fit(alike, is_compared=unequal is not None)
     if unequal is None:
         return fits
-    other = _fit_widely(step, _Start(graph, coarse, start, narrow), unequal, has_bodies=len(bodies) > 1)
+    other = fit(unequal, is_compared=True)
     # So wide a prior would leave every team with long links in doubt, so it counts only if it explains far more.
     left_nats = [each.misfit_nats - each.gain_nats for each in (fits[0], other[0])]
     is_clear = left_nats[1] < min((1 - CLEAR_SHARE) * left_nats[0], left_nats[0] - RADIO_OFFSETS.cost_nats)
@@ -75,8 +77,13 @@ class _Start(NamedTuple):
     narrow: Optima
 
 
-def _fit_widely(step: Step, solution: _Start, shortest: ShortestRanges, *, has_bodies: bool) -> list[Fit]:
-    """Return the fits under the prior that some shortest ranges allow. Several bodies are searched for anew."""
+def _fit_widely(
+    step: Step, solution: _Start, shortest: ShortestRanges, *, has_bodies: bool, is_compared: bool
+) -> list[Fit]:
+    """Return the fits under the prior that some shortest ranges allow. Several bodies are searched for anew.
+
+    A fit that ``is_compared`` with that of another prior always has the costs of the full graph.
+    """
     graph, coarse, start, narrow = solution
     sensors = step.view.sensors
     own = graph.calibration
@@ -97,20 +104,27 @@ def _fit_widely(step: Step, solution: _Start, shortest: ShortestRanges, *, has_b
     if again.cost[0] < wide.cost[0]:
         wide = concatenate_optima(wide, widened.improve(again))
     starts = concatenate_optima(narrow, wide)
-    narrow = _refine(graph, coarse, concatenate_optima(narrow, again))
-    wide = _refine(graph.with_prior(prior), coarse, wide)
+    narrow = distinct(concatenate_optima(narrow, again), 1)
+    wide = distinct(wide, 1)
     present = sensors.wide_offsets
 
-    def describe(rival: Rival, optimum: Optima, found: WideOffsets) -> Fit:
-        gain = float(narrow.cost[0] - optimum.cost[0])
+    def describe(rival: Rival, usual: Optima, optimum: Optima, found: WideOffsets) -> Fit:
+        gain = float(usual.cost[0] - optimum.cost[0])
         change = float(np.abs(found.in_all(pairs) - present.in_all(pairs)).max())
-        errors = _compare_distances([key.robot for key in graph.keys], pairs, narrow.at_pivots(), optimum.at_pivots())
+        errors = _compare_distances([key.robot for key in graph.keys], pairs, usual.at_pivots(), optimum.at_pivots())
         is_pair = len(pairs) == 1
         variances = {name: _cover(each, gain, shortest.is_unusual(name), is_pair) for name, each in errors.items()}
-        return Fit(rival, found.unless_narrow(), sensors.levels, change, gain, float(narrow.cost[0]), variances)
+        return Fit(rival, found.unless_narrow(), sensors.levels, change, gain, float(usual.cost[0]), variances)
 
-    radios = present.of_pairs(pairs) + wide.values[0, own.is_offset]
-    fit = describe(RADIO_OFFSETS, wide, present.fitted_to(dict(zip(pairs, radios, strict=True))))
+    def describe_radios(usual: Optima, optimum: Optima) -> Fit:
+        radios = present.of_pairs(pairs) + optimum.values[0, own.is_offset]
+        return describe(RADIO_OFFSETS, usual, optimum, present.fitted_to(dict(zip(pairs, radios, strict=True))))
+
+    if not is_compared and not present and _is_negligible(fit := describe_radios(narrow, wide)):
+        return [fit]
+    narrow = _refine(graph, coarse, narrow)
+    wide = _refine(graph.with_prior(prior), coarse, wide)
+    fit = describe_radios(narrow, wide)
     # Offsets of the radios explain any offsets of their links, unless there are more links than radios.
     if len(pairs) <= len(fit.variances) or (fit.log_odds < 0.0 and not present):
         return [fit]
@@ -121,7 +135,14 @@ def _fit_widely(step: Step, solution: _Start, shortest: ShortestRanges, *, has_b
     may_be_blocked = links.min() > -LINK_OFFSETS.least_change_m and not (fit.is_clear or present)
     if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or may_be_blocked:
         return [fit]
-    return [fit, describe(LINK_OFFSETS, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
+    return [fit, describe(LINK_OFFSETS, narrow, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
+
+
+def _is_negligible(fit: Fit) -> bool:
+    """Return whether a fit on the coarse graph is so near the present one that more ranges cannot make it matter."""
+    has_same_distances = all(each is None for each in fit.variances.values())
+    is_small = fit.change_m < fit.rival.least_change_m / 2
+    return has_same_distances and is_small and fit.gain_nats < SEARCH.negligible_offset_nats
 
 
 def _fit_links(graph: HypothesisGraph, coarse: CoarseGraph, wide: Calibration, starts: Optima) -> Optima:

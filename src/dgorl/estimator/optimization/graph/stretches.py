@@ -57,6 +57,8 @@ def _accumulate_parked_time(problem: Problem, ranges: Scalars, links: Indices, s
     starts, _, delta, _ = problem.odometry
     is_moving = np.zeros(len(problem.initial), bool)
     is_moving[starts + 1] = is_moving[starts] = _core.parked_steps(delta) == 0.0
+    if is_moving[ranges.i].all():
+        return np.zeros(len(stamps))
     after = is_moving.cumsum()
     before = after - is_moving
     order = np.argsort(links, kind="stable")
