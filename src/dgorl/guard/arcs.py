@@ -47,7 +47,7 @@ class Arcs(Gait):
     def steered(cls, route: Route, radius: float, turn_rate: float, *, may_reverse: bool) -> Self:
         """Return the gait of a car whose goal is only inferred. That is taken to lie beyond its turning circles."""
         goal = route.goal * max(2 * _ROOMY * radius / abs(route.goal), 1.0)
-        return cls(route._replace(goal=goal), radius, turn_rate, may_reverse=may_reverse)
+        return cls(Route(goal, route.course, route.speed), radius, turn_rate, may_reverse=may_reverse)
 
     def make_room(self, *, can_reverse: bool, is_diverted: bool) -> None:
         """Rule out the direct path if the car cannot turn to its goal, or if it can back up to it instead."""

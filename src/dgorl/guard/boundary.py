@@ -4,6 +4,8 @@ from cmath import isfinite, rect
 from collections.abc import Sequence
 from math import hypot
 
+from msgspec.structs import replace
+
 from dgorl.errors import ConfigurationError
 from dgorl.estimate import Estimate, TeamPose
 from dgorl.geometry.ellipse import major_sigma
@@ -67,7 +69,7 @@ class Boundary:
             outward = sign * offset if offset else along * self._outward
             ray = outward / abs(outward) * rect(1.0, -heading)
             edge = Obstacle.at(InterventionCause.BOUNDARY, None, sign * abs(offset), radius, ray, tt)
-            found.append(edge._replace(remark=remark))
+            found.append(replace(edge, remark=remark))
         return found
 
     def _contains(self, point: complex) -> bool:

@@ -2,9 +2,9 @@
 
 from cmath import phase, rect
 from math import copysign, cos, inf
-from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
 
 from dgorl.guard.arcs import Arcs
 from dgorl.guard.gaits import Gait, Lines, Route, find_planning_speed
@@ -21,14 +21,14 @@ _LONGEST_S = TUNING.patience_s + TUNING.largest_impatience / TUNING.impatience
 _UNLIMITED = np.full(len(ANGLES), inf)
 
 
-class _Choice(NamedTuple):
+class _Choice(Struct, frozen=True):
     """The index of a gait's path, and the safe speeds along ``ANGLES`` from the unit vector ``axis``."""
 
     path: int
     limits: Array
     axis: complex
-    rows: Array | None = None
-    """The speeds that each obstacle allows, unless none limits the robot."""
+    limiting: tuple[Scene, Array] | None = None
+    """What may limit the robot, and the speeds that each of these things allows."""
 
 
 class Driver:
@@ -136,15 +136,16 @@ class Driver:
         if is_empty and gait.is_possible[0]:
             self._planner.reset()
             return _Choice(0, _UNLIMITED, axis)
-        rows = None
+        limiting = None
         limits = _UNLIMITED
         is_blocked = False
-        if not scene.allows(max(scene.top_speed, gait.route.speed)):
-            rows = scene.find_limits(axis, self._blocked_s)
+        if (near := scene.limiting(max(scene.top_speed, gait.route.speed))) is not None:
+            rows = near.find_limits(axis, self._blocked_s)
+            limiting = near, rows
             limits = rows.min(axis=0)
             is_blocked = _is_blocked(scene, gait, limits)
         self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=is_blocked)
-        return _Choice(self._planner.choose(gait, scene, limits, axis), limits, axis, rows)
+        return _Choice(self._planner.choose(gait, scene, limits, axis), limits, axis, limiting)
 
     def _limit_backing(self, scene: Scene, forward: float) -> None:
         """End a stall after a short way back, because the robot does not see what is behind it."""
@@ -157,11 +158,18 @@ class Driver:
         """Note why the robot does not follow its wish, and whether it still advances, by a speed in m/s."""
         is_hindered = bool(is_slowed or (choice.path and gait.is_possible[0])) and bool(scene.obstacles or scene.points)
         if is_hindered:
-            rows = scene.find_limits(choice.axis, self._blocked_s) if choice.rows is None else choice.rows
-            self.intervention = scene.explain(int(rows[:, index_of(gait.directions[0])].argmin()))
+            self.intervention = self._explain(scene, choice, index_of(gait.directions[0]))
         is_stalled = is_hindered and advance < TUNING.creep_speed
         longest_s = TUNING.patience_s + TUNING.stalled_s
         self.stalled_s = _count(self.stalled_s, scene.elapsed_s, longest_s, goes_on=is_stalled)
+
+    def _explain(self, scene: Scene, choice: _Choice, direction: int) -> Intervention:
+        """Return what allows the least speed along one of the ``ANGLES``."""
+        if choice.limiting is not None and choice.limits[direction] < scene.top_speed:
+            scene, rows = choice.limiting
+        else:
+            rows = scene.find_limits(choice.axis, self._blocked_s)
+        return scene.explain(int(rows[:, direction].argmin()))
 
 
 def _is_blocked(scene: Scene, gait: Gait, limits: Array) -> bool:

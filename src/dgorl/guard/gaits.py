@@ -2,9 +2,10 @@
 
 from cmath import rect
 from math import cos, pi, tau
-from typing import NamedTuple, Protocol, Self, override
+from typing import Protocol, Self, override
 
 import numpy as np
+from msgspec import Struct
 from numpy.typing import NDArray
 
 from dgorl.guard.obstacles import AHEAD, BEHIND, Vectors
@@ -19,14 +20,16 @@ _AROUND = np.append(np.column_stack([_SIDE, -_SIDE]), pi)
 _DETOURS = np.append(0.0, _AROUND.repeat(len(LEGS_M)))
 """Their directions, from that of the wanted course."""
 _LEGS = np.append(LEGS_M[0], np.tile(LEGS_M, len(_AROUND)))
-_EVERYWHERE = np.ones(len(_DETOURS))
 _NEVER = np.zeros(len(_DETOURS), bool)
 _IS_BACKWARD = np.abs(_DETOURS) > pi / 2
-_STEERED_SHARES = [np.abs(np.cos(_DETOURS)) * (may_reverse | ~_IS_BACKWARD) for may_reverse in (False, True)]
+_Shares = tuple[Array, NDArray[np.bool_]]
+"""The share of its speed that a robot has along each of these, and whether it has any."""
+_EVERYWHERE = np.ones(len(_DETOURS)), ~_NEVER
+_STEERED_SHARES = [(np.abs(np.cos(_DETOURS)) * allowed, allowed) for allowed in (~_IS_BACKWARD, ~_NEVER)]
 _TINY = 1e-9
 
 
-class Route(NamedTuple):
+class Route(Struct, frozen=True):
     """What the robot wants, in its own frame: a ``goal``, the ``course`` at first, and a ``speed``."""
 
     goal: complex
@@ -62,12 +65,11 @@ class Lines(Gait):
 
     sides: Array = np.sign(_DETOURS)
 
-    def __init__(self, route: Route, is_backward: NDArray[np.bool_], shares: Array, turn_rate: float | None) -> None:
+    def __init__(self, route: Route, is_backward: NDArray[np.bool_], shares: _Shares, turn_rate: float | None) -> None:
         self.route = route
         self.directions = self.starts = route.course + _DETOURS
         self.is_backward = is_backward
-        self.is_possible = shares > 0
-        self._shares = shares
+        self._shares, self.is_possible = shares
         self._turn_rate = turn_rate or 1.0
         self._does_turn = bool(turn_rate)
 

@@ -5,6 +5,8 @@ from math import copysign, inf, isfinite
 from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
+from msgspec.structs import replace
 
 from dgorl.body import USUAL_RADIUS_M, Body, look_up
 from dgorl.drive_permit import HARMLESS_SPEED, Permit, StopReason
@@ -14,7 +16,7 @@ from dgorl.guard.boundary import Boundary
 from dgorl.guard.groups.loads import Loads
 from dgorl.guard.heights import find_climb_limit
 from dgorl.guard.intervention import Intervention, InterventionCause
-from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_lowest_limit, find_speed_limits
+from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits, select_limiting
 from dgorl.guard.peer_list import Caution
 from dgorl.guard.points import Points, find_walls
 from dgorl.guard.response import Response
@@ -34,7 +36,7 @@ _WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
 """The stops of the permit that also apply in a team without a world frame."""
 
 
-class Scene(NamedTuple):
+class Scene(Struct, frozen=True):
     """What one estimate allows."""
 
     obstacles: list[Obstacle]
@@ -60,11 +62,10 @@ class Scene(NamedTuple):
         """The highest one of a detour, in rad/s."""
         return min(TUNING.turn_rate, self.body.turn_rate)
 
-    def allows(self, speed: float) -> bool:
-        """Return whether a speed in m/s is known to be safe in every direction, without a look at each."""
-        if self.points:
-            return False
-        return not self.obstacles or find_lowest_limit(self.obstacles, self._peer_brakes) >= speed
+    def limiting(self, speed: float) -> Scene | None:
+        """Return the scene without the obstacles that allow a speed in m/s in every direction, unless it is empty."""
+        obstacles = select_limiting(self.obstacles, self._peer_brakes, speed)
+        return replace(self, obstacles=obstacles) if obstacles or self.points else None
 
     @property
     def _peer_brakes(self) -> Brakes:

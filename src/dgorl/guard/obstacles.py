@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from math import exp, inf, log, sqrt, tau
 from statistics import NormalDist
-from typing import NamedTuple
 
 import numpy as np
 from msgspec import Struct
@@ -15,6 +14,7 @@ from dgorl.se2 import Array
 
 ANGLES: Array = np.concatenate([np.arange(24), np.arange(-24, 0)]) * tau / 48
 """The directions of travel that are compared, in radians from that of the wanted velocity."""
+_STEPS_PER_RADIAN = len(ANGLES) / tau
 AHEAD = 0
 BEHIND = len(ANGLES) // 2
 RAYS = np.exp(1j * ANGLES)
@@ -24,6 +24,7 @@ _TINY = 1e-9
 SAMPLES = 24
 SHARES: Array = (np.arange(SAMPLES) + 0.5) / SAMPLES
 _NORMAL = np.array([NormalDist().inv_cdf(share) for share in SHARES])
+_WIDEST = float(_NORMAL[-1])
 
 Vectors = NDArray[np.complex128]
 
@@ -38,7 +39,7 @@ _SUBJECTS = {
 }
 
 
-class Obstacle(NamedTuple):
+class Obstacle(Struct, frozen=True):
     """Something to keep clear of, in the robot's frame."""
 
     cause: InterventionCause
@@ -67,10 +68,25 @@ class Obstacle(NamedTuple):
         """Return ``SAMPLES`` equally probable positions and velocities."""
         if self.samples is not None:
             return self.samples()
+        ray, sigma = self._find_bearing()
+        return self.distance * ray * np.exp(1j * sigma * _NORMAL), np.full(
+            SAMPLES, self.velocity or -self.approach * ray
+        )
+
+    def is_clear_of(self, places: Sequence[complex], seconds: float) -> bool:
+        """Return whether it is certain without samples that none comes too near to some places within a time."""
+        if self.samples is not None:
+            return False
+        ray, sigma = self._find_bearing()
+        travel = (self.velocity or -self.approach * ray) * seconds / 2
+        center = self.distance * ray + travel
+        room = (self.clearance or self.radius) + self.distance * sigma * _WIDEST + abs(travel)
+        return min([abs(each - center) for each in places]) > room
+
+    def _find_bearing(self) -> tuple[complex, float]:
+        """Return the unit vector and the σ in radians of a normal bearing."""
         size = max(abs(self.direction), _TINY)
-        ray = self.direction / size
-        bearings = sqrt(max(-2 * log(size), 0.0)) * _NORMAL
-        return self.distance * ray * np.exp(1j * bearings), np.full(SAMPLES, self.velocity or -self.approach * ray)
+        return self.direction / size, sqrt(max(-2 * log(size), 0.0))
 
     @staticmethod
     def at(
@@ -118,15 +134,21 @@ class Brakes(Struct, frozen=True):
         return np.sqrt(lag * lag + 2 * self.deceleration * rooms) - lag
 
 
-def index_of(directions: Array | float) -> NDArray[np.intp]:
-    """Return the indices of those ``ANGLES`` that are nearest to some directions in radians."""
-    steps: NDArray[np.intp] = np.rint(np.multiply(directions, len(ANGLES) / tau)).astype(np.intp)
-    return steps % len(ANGLES)
+def index_of(direction: float) -> int:
+    """Return the index of that of the ``ANGLES`` that is nearest to a direction in radians."""
+    return round(direction * _STEPS_PER_RADIAN) % len(ANGLES)
 
 
-def find_lowest_limit(obstacles: Sequence[Obstacle], brakes: Brakes) -> float:
-    """Return a speed in m/s that all obstacles allow in every direction."""
-    return min([min(_find_closing_speed(each, brakes), _find_top_speed(each, brakes)) for each in obstacles])
+def look_along(limits: Array, directions: Array) -> Array:
+    """Return those of the ``limits`` along ``ANGLES`` that are nearest to some directions in radians."""
+    return limits.take(np.rint(directions * _STEPS_PER_RADIAN).astype(np.intp), mode="wrap")
+
+
+def select_limiting(obstacles: Sequence[Obstacle], brakes: Brakes, speed: float) -> list[Obstacle]:
+    """Return the obstacles that may not allow a speed in m/s in every direction."""
+    return [
+        each for each in obstacles if not min(_find_closing_speed(each, brakes), _find_top_speed(each, brakes)) >= speed
+    ]
 
 
 def _find_closing_speed(obstacle: Obstacle, brakes: Brakes) -> float:

@@ -22,6 +22,8 @@ from dgorl.se2 import Array
 _N = TUNING.particles
 _STEPS = (np.arange(_N) + 0.5) / _N
 _RING: Vectors = np.exp(1j * tau * _STEPS)
+_TWIST, _TURN, _OWN_MOTION, _PEER_MOTION, _DISTANCE, _GAIN, _PRECISION = range(7)
+"""The inputs of each row in one step."""
 _TABLE_LENGTH = 4093
 _STANDING = 1e-6
 """The speed in m/s of a particle that stands. It keeps its heading that way."""
@@ -88,6 +90,23 @@ class Summary(Struct, frozen=True):
     def spread(self) -> float:
         """The standard deviation of the position along and across the line of sight together, in meters."""
         return hypot(self.sigma, self.distance * sqrt(abs(1 - abs(self.direction) ** 2)))
+
+
+def _to_polar(positions: Vectors) -> tuple[Array, Vectors]:
+    """Return the lengths and the unit vectors of some positions."""
+    radii = np.abs(positions) + 1e-9
+    return radii, positions * (1.0 / radii)
+
+
+def _summarize(weights: Array, radii: Array, rays: Vectors, velocities: Vectors) -> list[Summary]:
+    """Return the moments of each row. The ``rays`` are the unit vectors toward the particles."""
+    retreats = (velocities * rays.conj()).real
+    scalar_means = np.vecdot(weights, np.array([radii, radii * radii, retreats, retreats * retreats])).T.tolist()
+    vector_means = np.vecdot(weights.astype(complex), np.array([rays, rays * rays, velocities])).T.tolist()
+    return [
+        Summary(r, sqrt(abs(rr - r * r)), direction, axis, velocity, max(sqrt(abs(aa - a * a)) - a, 0.0))
+        for (r, rr, a, aa), (direction, axis, velocity) in zip(scalar_means, vector_means, strict=True)
+    ]
 
 
 @dataclass
@@ -164,40 +183,33 @@ class Particles:
         for row in self._rows:
             row.turn_rad += turn_rad
         inputs = [self._prepare(index, each, abs(motion), elapsed_s) for index, each in enumerate(evidence)]
-        table = np.array(inputs).T[:, :, None]
-        twists, turns, own_motions, peer_motions = table[:4]
-        lateness, distances, gains, precisions = table[4:].real
-        self._headings *= turns
-        velocities = self._headings * twists
+        table = np.array(inputs, complex).T[:, :, None]
+        self._headings *= table[_TURN]
+        velocities = self._headings * table[_TWIST]
         self._positions += velocities * elapsed_s - motion
-        since_range = self._headings * peer_motions - own_motions if lateness.any() else None
-        measured = self._positions if since_range is None else self._positions - since_range
-        radii = np.abs(measured) + 1e-9
-        rays = measured * (1.0 / radii)
-        errors = distances - radii
-        misfits = np.minimum(errors, TUNING.long_tolerance * errors)
-        likelihoods = 1.0 / (
-            1.0 + precisions * misfits * misfits
-        )  # Its square is Student's t with 3 degrees of freedom.
-        weights = self._weights * likelihoods * likelihoods
-        self._weights = weights = weights / weights.sum(axis=1, keepdims=True)
-        radii += gains * np.minimum(errors, TUNING.largest_growth_m)
-        self._positions = rays * radii
+        ranged = [each for each in evidence if each.distance is not None]
+        is_late = any(each.late_s for each in ranged)
+        since_range = self._headings * table[_PEER_MOTION] - table[_OWN_MOTION] if is_late else None
+        if since_range is not None:
+            self._positions -= since_range
+        radii, rays = _to_polar(self._positions)
+        if ranged:
+            radii += self._weigh(table[_DISTANCE].real - radii, table[_PRECISION].real) * table[_GAIN].real
+            self._positions = rays * radii
         if since_range is not None:
             self._positions += since_range
-            radii = np.abs(self._positions) + 1e-9
-            rays = self._positions * (1.0 / radii)
-        approach = -(velocities * rays.conj()).real
-        values = np.array([radii, radii * radii, approach, approach * approach])
-        vectors = np.array([rays, rays * rays, velocities])
-        scalar_means = np.einsum("kpn,pn->pk", values, weights).tolist()
-        vector_means = (vectors.transpose(1, 0, 2) @ weights[:, :, None])[:, :, 0].tolist()
-        summaries = [
-            Summary(r, sqrt(abs(rr - r * r)), direction, axis, velocity, max(a + sqrt(abs(aa - a * a)), 0.0))
-            for (r, rr, a, aa), (direction, axis, velocity) in zip(scalar_means, vector_means, strict=True)
-        ]
+            radii, rays = _to_polar(self._positions)
+        summaries = _summarize(self._weights, radii, rays, velocities)
         self._renew_oldest(evidence, elapsed_s)
         return summaries
+
+    def _weigh(self, errors: Array, precisions: Array) -> Array:
+        """Weigh the particles by how much longer the ranges are, and return the part of that which moves them."""
+        misfits = np.minimum(errors, TUNING.long_tolerance * errors)
+        spread = 1.0 + precisions * misfits * misfits
+        weights = self._weights / (spread * spread)  # This is Student's t with 3 degrees of freedom.
+        self._weights = weights / weights.sum(axis=1, keepdims=True)
+        return np.minimum(errors, TUNING.largest_growth_m)
 
     def _prepare(self, index: int, evidence: Evidence, own_m: float, elapsed_s: float) -> tuple[complex, ...]:
         """Advance what a row shares. Return its factor from headings to velocities, its turn and its range update."""
@@ -217,12 +229,12 @@ class Particles:
         row.travel_m += travel_m
         row.variance += TUNING.range_drift**2 * travel_m + TUNING.range_drift_at_rest**2 * elapsed_s
         if evidence.distance is None:
-            return twist, turn, 0j, 0j, 0.0, 0.0, 0.0, 0.0
+            return twist, turn, 0j, 0j, 0.0, 0.0, 0.0
         total = row.variance + evidence.sigma**2
         gain = row.variance / total
         row.variance *= 1.0 - gain
         motions = evidence.own_motion, evidence.peer_motion
-        return twist, turn, *motions, evidence.late_s, evidence.distance, gain, 1.0 / (3.0 * total)
+        return twist, turn, *motions, evidence.distance, gain, 1.0 / (3.0 * total)
 
     def _switch_model(self, index: int, *, has_odometry: bool) -> None:
         row = self._rows[index]
@@ -233,10 +245,9 @@ class Particles:
 
     def _renew_oldest(self, evidence: Sequence[Evidence], elapsed_s: float) -> None:
         """Renew the rows that are due, but only a fair share of them in one step."""
-        due = sorted((-row.elapsed_s, index) for index, row in enumerate(self._rows))
-        for age, index in due[: 1 + int(len(due) * elapsed_s / TUNING.renewal_s)]:
-            if -age >= TUNING.renewal_s - 1e-6:
-                self._renew(index, is_silent=evidence[index].is_silent)
+        due = [(-row.elapsed_s, k) for k, row in enumerate(self._rows) if row.elapsed_s >= TUNING.renewal_s - 1e-6]
+        for _, index in sorted(due)[: 1 + int(len(self._rows) * elapsed_s / TUNING.renewal_s)]:
+            self._renew(index, is_silent=evidence[index].is_silent)
 
     def _renew(self, index: int, *, is_silent: bool) -> None:
         """Resample a row, and add the noise of the motion since its last renewal."""

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from dgorl.guard.gaits import TIMES, Gait
 from dgorl.guard.lookout import Scene
-from dgorl.guard.obstacles import SAMPLES, Obstacle, Vectors, index_of
+from dgorl.guard.obstacles import SAMPLES, Obstacle, Vectors, look_along
 from dgorl.guard.points import Points
 from dgorl.guard.tuning import TUNING
 from dgorl.se2 import Array
@@ -73,13 +73,14 @@ class Planner:
             return int((np.cos(gait.directions - phase(self._last / heading)) - 2 * ~gait.is_possible).argmax())
         self._age_s = 0.0
         speed = gait.route.speed
-        allowed = np.minimum(np.minimum(limits[index_of(gait.directions)], limits[index_of(gait.starts)]), speed)
+        allowed = np.minimum(np.minimum(look_along(limits, gait.directions), look_along(limits, gait.starts)), speed)
         allowed *= gait.is_possible
-        peers = _predict(scene.obstacles, speed * TUNING.horizon_s)
+        near = [each for each in scene.obstacles if _can_meet(each, speed * TUNING.horizon_s)]
         is_fastest = gait.is_possible[0] and allowed[0] >= allowed.max()
-        if is_fastest and _rate(gait.draw_direct() * axis, peers, scene.points) > TUNING.free_enough:
+        if is_fastest and _is_free(gait, axis, near, scene.points):
             self._last = None
             return 0
+        peers = _predict(near)
         paths, lost_s = gait.draw()
         values = _rate(paths * axis, peers, scene.points) - TUNING.time_cost * lost_s / TUNING.horizon_s
         values += TUNING.openness_weight * np.sqrt(allowed / max(allowed.max(), _TINY))
@@ -94,9 +95,23 @@ class Planner:
         return best
 
 
-def _predict(obstacles: Sequence[Obstacle], reach_m: float) -> _Peers | None:
-    """Return where the obstacles may be that a path of this length can meet, or None if there is none."""
-    near = [o for o in obstacles if 0 < o.distance < reach_m + o.radius + abs(o.velocity) * TUNING.predicted_s]
+def _can_meet(obstacle: Obstacle, reach_m: float) -> bool:
+    """Return whether a path of this length can meet an obstacle."""
+    return 0 < obstacle.distance < reach_m + obstacle.radius + abs(obstacle.velocity) * TUNING.predicted_s
+
+
+def _is_free(gait: Gait, axis: complex, near: Sequence[Obstacle], points: Sequence[Points]) -> bool:
+    """Return whether the direct path is free enough."""
+    if not near and not points:
+        return True
+    path = gait.draw_direct() * axis
+    places = path[:, 0].tolist()
+    peers = _predict([each for each in near if not each.is_clear_of(places, TUNING.predicted_s)])
+    return (peers is None and not points) or bool(_rate(path, peers, points) > TUNING.free_enough)
+
+
+def _predict(near: Sequence[Obstacle]) -> _Peers | None:
+    """Return where some obstacles may be, or None if there is none."""
     if not near:
         return None
     positions, velocities = np.array([each.sample() for each in near], np.complex64).transpose(1, 0, 2)

@@ -13,6 +13,8 @@ from dgorl.guard.tuning import TUNING
 from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.se2 import Array
 
+_NONE: Vectors = np.empty(0, complex)
+
 
 class Points(NamedTuple):
     """Points (N,) in the robot's frame. Its center keeps ``radius`` meters from them.
@@ -60,9 +62,8 @@ def find_walls(estimate: Estimate, own: TeamPose, radius: float, *, has_margin: 
 
 def read_points(points: ArrayLike) -> Vectors:
     """Return the finite ones of the user's points (N, 2). Raises ValueError for another shape."""
-    values = np.asarray(points, float)
-    if values.size == 0:
-        return np.empty(0, complex)
+    if (isinstance(points, tuple) and not points) or (values := np.asarray(points, float)).size == 0:
+        return _NONE
     if values.ndim != 2 or values.shape[1] != 2:
         raise ValueError(
             f"points must be rows (x, y) in the robot's frame, as [(1.2, 0.3)]; got the shape {values.shape}"

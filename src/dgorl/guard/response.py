@@ -77,14 +77,14 @@ class Latency:
         earlier = self._velocities
         self._velocities = self._follow(stamp - elapsed_s / 2, acceleration * elapsed_s)
         # A base that stands may be blocked, and a steady one fits every delay.
-        if abs(velocity) <= _STANDING or len({*earlier, *self._velocities}) == 1:
+        if abs(velocity) <= _STANDING or (earlier == self._velocities and earlier.count(earlier[0]) == len(earlier)):
             return
         errors = [abs((one + other) / 2 - velocity) ** 2 for one, other in zip(earlier, self._velocities, strict=True)]
         if max(errors) - min(errors) > _STANDING**2:
             kept = exp(-elapsed_s / TUNING.latency_memory_s)
             self._costs = [cost * kept + error * elapsed_s for cost, error in zip(self._costs, errors, strict=True)]
             highest = TUNING.latency_tolerance * min(self._costs) + TUNING.latency_evidence
-            self.seconds = max(delay for delay, cost in zip(_DELAYS, self._costs, strict=True) if cost <= highest)
+            self.seconds = next(_DELAYS[k] for k in reversed(range(len(_DELAYS))) if self._costs[k] <= highest)
 
     def _follow(self, stamp: float, largest_change: float) -> list[complex]:
         """Return the velocity of each base after it has followed its command of a time, by up to so many m/s."""

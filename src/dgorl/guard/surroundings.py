@@ -6,6 +6,7 @@ from functools import partial
 from math import inf, sqrt
 
 import numpy as np
+from msgspec.structs import replace
 
 from dgorl.estimate import Estimate, PeerEstimate
 from dgorl.guard.heights import find_passing_room
@@ -169,7 +170,7 @@ class Surroundings:
             silent = Obstacle(InterventionCause.SILENT_PEER, name, summary.distance, radius, direction, axis, velocity)
             samples = partial(self._sample, name, None)
             clearance = record.contact + TUNING.silent_gap_m
-            return silent._replace(approach=summary.approach, samples=samples, clearance=clearance)
+            return replace(silent, approach=summary.approach, samples=samples, clearance=clearance)
         watch = self._watches[name]
         excess = record.ranges.distance - summary.distance
         lost_m = TUNING.lost_m + record.lever_arm + record.late_m

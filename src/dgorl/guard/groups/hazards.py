@@ -3,6 +3,7 @@
 from math import inf
 
 import numpy as np
+from msgspec.structs import replace
 
 from dgorl.guard.groups.lineup import Lineup
 from dgorl.guard.groups.outline import Motion, Outline
@@ -80,5 +81,5 @@ class Hazards:
         owner = int(self._owners[index])
         count = len(self._peers)
         obstacle = self._peers[owner] if owner < count else self._points[owner - count].find_nearest()
-        found = obstacle._replace(distance=max(float(self._present_gaps[index]), 0.0)).explain()
+        found = replace(obstacle, distance=max(float(self._present_gaps[index]), 0.0)).explain()
         return Intervention(found.cause, f"{found.reason} from the group", found.peer)
