@@ -115,3 +115,12 @@ def test_exp_near_identity_is_accurate_to_rounding(theta: float) -> None:
         versine += term * theta / ((k + 1) * (k + 2))
         term *= -(theta**2) / ((k + 1) * (k + 2))
     np.testing.assert_allclose(se2.exp([1.0, 0.0, theta])[:2], [sine, versine], rtol=4e-16)
+
+
+@given(several(1))
+def test_the_twist_of_one_arc_is_its_logarithm_per_second(poses: list[Array]) -> None:
+    for pose in np.reshape(poses[0], (-1, 3)):
+        twist = se2.twist_of_arc(tuple(pose), 0.25)
+        assert_same(np.array(se2.arc(twist, 0.25)), pose)
+        if abs(se2.wrap(pose[2])) < 3.14:  # A half turn may go either way.
+            np.testing.assert_allclose(twist, se2.log(pose) / 0.25, atol=1e-9, rtol=1e-9)

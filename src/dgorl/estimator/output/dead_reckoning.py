@@ -7,9 +7,10 @@ every trajectory, and the newer odometry is integrated in a trajectory of its ow
 from collections.abc import Mapping
 from functools import cached_property, lru_cache
 from math import dist, exp, expm1, inf
-from typing import NamedTuple
 
 import numpy as np
+from msgspec import Struct
+from msgspec.structs import replace
 
 from dgorl import _core, se2
 from dgorl.estimator.optimization.graph.propagation import move_covariance
@@ -31,7 +32,7 @@ _ORIGIN = np.zeros((1, 3))
 _CERTAIN = np.zeros((3, 3))
 
 
-class ReckonedMotion(NamedTuple):
+class ReckonedMotion(Struct, frozen=True):
     """The motion (3,) of a robot from its pose in an update to a later time, and its twist at that time.
 
     ``noise`` (3, 3) is the covariance that the motion adds, as a right perturbation. ``predicted_noise`` is the part of
@@ -48,7 +49,7 @@ class ReckonedMotion(NamedTuple):
     age: float | None = None
 
 
-class Anchor(NamedTuple):
+class Anchor(Struct, frozen=True):
     """The last point of a robot's trajectory that an update derived from odometry, at ``stamp`` seconds.
 
     ``forecast`` is the motion (3,) with its covariance (3, 3) that the update predicted from there with ``twist`` and
@@ -66,6 +67,8 @@ class Anchor(NamedTuple):
     lag: float
     calibration: Array
     """The odometry's calibration (1, K) without its ``lag``, which is applied as a shift in time."""
+    noise_factors: Array
+    """The factors (3, 3) on the covariance of that odometry."""
 
 
 def actual_twist(segment: Segment, calibration: Calibration, now: float, *, is_stalled: bool) -> tuple[Twist, bool]:
@@ -131,7 +134,7 @@ class DeadReckoning:
         of_heading = 0.0 if has_gyro else statistics.stall_heading_noise
         shaking = np.diag([statistics.stall_position_noise, statistics.stall_position_noise, of_heading])
         noise = step.noise + free * np.outer(doubted, doubted) + elapsed * shaking**2
-        return step._replace(motion=motion, twist=in_stall(step.twist, has_gyro=has_gyro), noise=noise)
+        return replace(step, motion=motion, twist=in_stall(step.twist, has_gyro=has_gyro), noise=noise)
 
     def _reported_step(self, robot: str, now: float, twist: Twist) -> ReckonedMotion | None:
         newest = self._recent.newest(robot)
@@ -197,7 +200,8 @@ class DeadReckoning:
         zero = until - self._offsets.get(robot, 0.0)
         turn = _measure_gyro_turn(core, until)
         newer = NewerOdometry(self._recent, robot, zero, self._motion, self._models[robot], turn)
-        return Anchor(segment.key, until, forecast, twist, sigmas, is_missing(segment, stamp), newer, lag, calibration)
+        learned = lag, calibration, _cross(self._sensors.odometry_noise(robot))
+        return Anchor(segment.key, until, forecast, twist, sigmas, is_missing(segment, stamp), newer, *learned)
 
     def _step_along(self, anchor: Anchor, integrated: Integrated, core: _core.Segment, now: float) -> ReckonedMotion:
         """Return the step to ``now`` seconds along one segment of the newer odometry."""
@@ -232,7 +236,7 @@ class DeadReckoning:
                 pose = se2.compose(pose, delta)
                 noise = move_covariance(noise, delta) + _core.invert_3x3(information)
         pose, noise = _core.propagate([core], until, self._models[robot], pose, noise, anchor.calibration)
-        return pose[0], noise * _cross(self._sensors.odometry_noise(robot))
+        return pose[0], noise * anchor.noise_factors
 
 
 @lru_cache(maxsize=64)

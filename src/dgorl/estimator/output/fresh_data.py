@@ -227,5 +227,4 @@ def _is_same(ranges: Sequence[Range], others: Sequence[Range]) -> bool:
 def _twist_of(odometry: Movement) -> Twist:
     if isinstance(odometry, Odometry):
         return odometry.v, 0.0, odometry.omega
-    vx, vy, omega = (se2.log((odometry.dx, odometry.dy, odometry.dtheta)) / (odometry.end - odometry.start)).tolist()
-    return vx, vy, omega
+    return se2.twist_of_arc((odometry.dx, odometry.dy, odometry.dtheta), odometry.end - odometry.start)

@@ -1,10 +1,11 @@
 """The odometry of one robot that has arrived since an update, integrated in a trajectory of its own."""
 
+from bisect import bisect_left
 from collections.abc import Sequence
+from itertools import pairwise
 from math import cos, remainder, sin, tau
-from typing import NamedTuple
 
-import numpy as np
+from msgspec import Struct
 
 from dgorl import _core
 from dgorl.configuration import Motion
@@ -18,12 +19,13 @@ from dgorl.se2 import Array
 ROUNDING_S = 1e-6
 
 
-class Integrated(NamedTuple):
-    """A ``trajectory``, with the ``odometry`` and the number of gyro ``samples`` from which it was integrated."""
+class Integrated(Struct, frozen=True):
+    """A ``trajectory``, with the ``odometry``, the gyro's ``samples`` and its ``bias`` from which it was integrated."""
 
     trajectory: _core.Trajectory
     odometry: Sequence[Movement]
-    samples: int
+    samples: Sequence[YawRate]
+    bias: float
 
 
 class NewerOdometry:
@@ -64,29 +66,38 @@ class NewerOdometry:
             known = self._idle.pop()
         except IndexError:
             known = None
-        found = (known and self._extend(known, odometry, len(samples))) or self._begin(odometry, samples)
+        found = (known and self._extend(known, odometry, samples)) or self._begin(odometry, samples)
         self._idle[:] = [found]
         return found
 
-    def _extend(self, known: Integrated, odometry: Sequence[Movement], samples: int) -> Integrated | None:
+    def _extend(self, known: Integrated, odometry: Sequence[Movement], samples: Sequence[YawRate]) -> Integrated | None:
         """Return a result with further odometry, or None if its earlier part may change too."""
-        count = len(known.odometry)
-        if samples != known.samples or odometry[:count] != known.odometry:
+        if odometry[: len(known.odometry)] != known.odometry or samples[: len(known.samples)] != known.samples:
             return None
-        if len(odometry) == count:
+        added = odometry[len(known.odometry) :]
+        if samples and self._changes_turns(known, added, samples[len(known.samples) :]):
+            return None
+        if not added:
             return known
-        if samples:
-            return None
-        known.trajectory.add(self._to_rows(odometry[count:]))
-        return Integrated(known.trajectory, odometry, 0)
+        rows = self._to_rows(added)
+        known.trajectory.add(_with_gyro(rows, _mean_rates(added, samples), known.bias) if samples else rows)
+        return Integrated(known.trajectory, odometry, samples, known.bias)
+
+    def _changes_turns(self, known: Integrated, odometry: Sequence[Movement], samples: Sequence[YawRate]) -> bool:
+        """Return whether further measurements are early enough to change the turns of a result, or its gyro's bias."""
+        end = max([m.end for m in known.odometry])
+        return any(m.start < end - ROUNDING_S for m in odometry) or any(m.stamp < end for m in samples)
 
     def _begin(self, odometry: Sequence[Movement], samples: Sequence[YawRate]) -> Integrated:
         rows = self._to_rows(odometry)
+        bias = 0.0
         if samples:
-            rows = _with_gyro(rows, _mean_rates(odometry, samples), self._gyro_turn, self._motion.lag)
+            rates = _mean_rates(odometry, samples)
+            bias = _find_bias(rows, rates, self._gyro_turn, self._motion.lag)
+            rows = _with_gyro(rows, rates, bias)
         trajectory = _core.Trajectory(self._model)
         trajectory.add(rows)
-        return Integrated(trajectory, odometry, len(samples))
+        return Integrated(trajectory, odometry, samples, bias)
 
     def _to_rows(self, odometry: Sequence[Movement]) -> list[Row]:
         stated = self._motion.stated_covariance
@@ -95,37 +106,42 @@ class NewerOdometry:
 
 def _mean_rates(odometry: Sequence[Movement], samples: Sequence[YawRate]) -> list[float | None]:
     """Return the gyro's mean yaw rate in each odometry measurement, or None where it is not needed or not known."""
-    stamps, rates = np.array(sorted((sample.stamp, sample.yaw_rate) for sample in samples)).T
-    spans = np.array([(m.start, m.end) for m in odometry])
-    angles = np.append(0.0, np.cumsum(rates[:-1] * np.diff(stamps)))
-    held = np.maximum(np.searchsorted(stamps, spans) - 1, 0)
-    ages = spans - stamps[held]
-    means = np.diff(angles[held] + rates[held] * ages)[:, 0] / np.diff(spans)[:, 0]
-    is_covered = (ages[:, 1] > 0.0) & (np.abs(ages).max(axis=1) <= GYRO.hold_s)
-    return [
-        mean if covered and not m.gyro_aided else None
-        for m, mean, covered in zip(odometry, means.tolist(), is_covered.tolist(), strict=True)
-    ]
+    since = min([m.start for m in odometry]) - GYRO.hold_s
+    recent = sorted([(sample.stamp, sample.yaw_rate) for sample in samples if sample.stamp >= since])
+    return [None if m.gyro_aided else _find_mean(recent, m.start, m.end) for m in odometry]
 
 
-def _with_gyro(
+def _find_mean(samples: Sequence[tuple[float, float]], start: float, end: float) -> float | None:
+    """Return the mean between two times of sorted (stamp, rate) samples, each of which holds until the next."""
+    first = max(bisect_left(samples, (start,)) - 1, 0)
+    held = samples[first : bisect_left(samples, (end,))]
+    if not held or abs(start - held[0][0]) > GYRO.hold_s or end - held[-1][0] > GYRO.hold_s:
+        return None
+    times = pairwise([start, *[stamp for stamp, _ in held[1:]], end])
+    return sum([rate * (until - since) for (_, rate), (since, until) in zip(held, times, strict=True)]) / (end - start)
+
+
+def _find_bias(
     rows: Sequence[Row], rates: Sequence[float | None], fused: tuple[float, float] | None, lag: float
-) -> list[Row]:
-    """Return odometry rows, whose time is zero at the update, with their turns replaced by the gyro's mean ``rates``.
+) -> float:
+    """Return by how much the gyro's mean ``rates`` in some odometry exceed the ``fused`` turn before time zero.
 
-    The gyro's bias is the amount by which these rates exceed the ``fused`` turn before time zero. This follows the
-    fusion wherever it runs, in the store or in a live robot's bundler, without access to its state.
+    This follows the fusion wherever it runs, in the store or in a live robot's bundler, without access to its state.
     """
-    bias = 0.0
-    if fused is not None:
-        duration, turn = fused
-        overlaps = {
-            (max(min(row[1] + lag, 0.0) - max(row[0] + lag, -duration), 0.0), rate, row[0])
-            for row, rate in zip(rows, rates, strict=True)
-            if rate is not None
-        }
-        if sum(seconds for seconds, _, _ in overlaps) > 0.99 * duration:
-            bias = (sum(seconds * rate for seconds, rate, _ in overlaps) - turn) / duration
+    if fused is None:
+        return 0.0
+    duration, turn = fused
+    overlaps = {
+        (max(min(row[1] + lag, 0.0) - max(row[0] + lag, -duration), 0.0), rate, row[0])
+        for row, rate in zip(rows, rates, strict=True)
+        if rate is not None
+    }
+    is_covered = sum(seconds for seconds, _, _ in overlaps) > 0.99 * duration
+    return (sum(seconds * rate for seconds, rate, _ in overlaps) - turn) / duration if is_covered else 0.0
+
+
+def _with_gyro(rows: Sequence[Row], rates: Sequence[float | None], bias: float) -> list[Row]:
+    """Return odometry rows with their turns replaced by the gyro's mean ``rates``, where these are known."""
     return [row if rate is None else _with_turn_rate(row, rate - bias) for row, rate in zip(rows, rates, strict=True)]
 
 

@@ -1,9 +1,8 @@
 """Relative velocities, and the cheap prediction of an estimate to a later time."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cached_property
 from math import cos, hypot, sin
-from typing import NamedTuple
 
 import numpy as np
 from msgspec import Struct
@@ -20,10 +19,11 @@ from dgorl.estimate import (
     TeamPose,
     remaining_maneuvers,
 )
-from dgorl.estimator.optimization.graph.propagation import Relative, first_order, move_covariance, with_second_order
+from dgorl.estimator.optimization.graph.propagation import Relative, first_order, move_covariance
 from dgorl.estimator.output.beacons import without_heading
 from dgorl.estimator.output.dead_reckoning import DeadReckoning, ReckonedMotion, Twist
 from dgorl.estimator.output.fresh_data import FreshDataReader
+from dgorl.estimator.output.pose_stack import PoseStack
 from dgorl.estimator.output.reasons import Reason, because
 from dgorl.estimator.output.status import blame_own_odometry, classify, is_tracked
 from dgorl.estimator.sensors.odometry import top_speed
@@ -37,15 +37,41 @@ _AT_REST = ReckonedMotion(np.zeros(3), (0.0, 0.0, 0.0), np.zeros((3, 3)), np.zer
 
 def relative_velocity(pose: Array, own: Twist, peer: Twist) -> Array:
     """Return the time derivative (3,) of a peer's relative pose (3,), given the twists of both robots."""
-    x, y, theta = pose.tolist()
+    return np.array(_find_rates(pose.tolist(), own, peer))
+
+
+def _find_rates(pose: list[float], own: Twist, peer: Twist) -> Twist:
+    x, y, theta = pose
     c = cos(theta)
     s = sin(theta)
     vx = c * peer[0] - s * peer[1]
     vy = s * peer[0] + c * peer[1]
-    return np.array([vx - own[0] + own[2] * y, vy - own[1] - own[2] * x, peer[2] - own[2]])
+    return vx - own[0] + own[2] * y, vy - own[1] - own[2] * x, peer[2] - own[2]
 
 
-class Predictor(NamedTuple):
+class _Posed(Struct, frozen=True):
+    """A peer that has a pose in the update. That is in the ``row`` of a stack, followed by its ``hypotheses``."""
+
+    name: str
+    peer: PeerEstimate
+    twist: Twist
+    is_tag: bool
+    is_fixed: bool
+    row: int
+    hypotheses: list[PeerHypothesis]
+
+
+class _Peers(Struct, frozen=True):
+    """What all predictions from one update share."""
+
+    posed: list[_Posed]
+    stack: PoseStack
+    unposed: list[tuple[str, PeerEstimate, float]]
+    """The name, the estimate and the top speed in m/s of each other peer."""
+
+
+@dataclass(frozen=True)
+class Predictor:
     """Propagates the ``estimate`` of one update to later times. Any thread may use it, without a lock."""
 
     estimate: Estimate
@@ -67,21 +93,7 @@ class Predictor(NamedTuple):
         own: ReckonedMotion | None = _AT_REST
         if estimate.robot != WORLD:
             own = self.dead_reckoning.step(estimate.robot, now, estimate.twist, is_stalled=estimate.stalled)
-        peers = dict(estimate.peers)
-        moving = []
-        for name, peer in estimate.peers.items():
-            found = self._follow(name, peer, own, now)
-            if isinstance(found, _Moving):
-                moving.append(found)
-            else:
-                peers[name] = changed(found, range_bounds=self._bound_without_pose(name, now, own))
-        if own is not None and moving:
-            moved = _propagate(moving, own)
-            own_m = _length_of(own)
-            for each in moving:
-                seen = next(moved)
-                peer = _moved_peer(each, seen, moved, own.twist, own_m)
-                peers[each.name] = self._lower_status(each.name, peer, seen, own, elapsed)
+        peers = self._move_peers(own, now)
         predicted = changed(estimate, stamp=now, peers=peers, twist=estimate.twist if own is None else own.twist)
         arrived = self.fresh_data.take(estimate, now)
         return defer(
@@ -94,53 +106,116 @@ class Predictor(NamedTuple):
             _frame_loss=lambda: TeamFrameStatus.OWN_ODOMETRY_LATE if estimate.team_pose else estimate.team_frame_status,
         )
 
-    def _follow(self, name: str, peer: PeerEstimate, own: ReckonedMotion | None, now: float) -> _Moving | PeerEstimate:
-        """Return how a peer moves until ``now`` seconds, or else its estimate without a pose."""
-        configuration = self.configuration
-        elapsed = now - self.estimate.stamp
-        age = peer.age + elapsed
-        if peer.measurement_age is not None:
-            peer = changed(peer, measurement_age=peer.measurement_age + elapsed)
-        if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
-            return changed(peer, age=age)
-        twist = twist_of(peer.pose, peer.velocity, self.estimate.twist)
-        is_fixed = name == WORLD or name in configuration.beacons
-        step: ReckonedMotion | None = _AT_REST
-        if is_tag := peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none":
-            step = _step_of_tag(twist, elapsed, top_speed(configuration, name))
-        elif not is_fixed:
-            step = self.dead_reckoning.step(name, now, twist, is_stalled=peer.stalled)
-        age = age if step is None or step.age is None else step.age
-        if own is None or step is None:
-            return _without_pose(peer, Status.AMBIGUOUS, Reason(ReasonCode.TOO_FEW_MEASUREMENTS), age)
-        silent_s = age if peer.measurement_age is None else peer.measurement_age
-        if silent_s > configuration.status.age and not is_fixed:
-            code = ReasonCode.NOT_MEASURED if is_tag else ReasonCode.ODOMETRY_TIMEOUT
-            return _without_pose(peer, Status.ISOLATED, because(code, robot=name, seconds=silent_s), age)
-        poses = [(peer.pose, peer.tangent_covariance)]
-        if peer.hypotheses:
-            poses += [(h.pose, h.tangent_covariance) for h in peer.hypotheses if h.tangent_covariance is not None]
-        return _Moving(name, peer, poses, step, age, is_tag)
-
-    def _bound_without_pose(self, name: str, now: float, own: ReckonedMotion | None) -> tuple[float, float] | None:
-        """Return the range bounds at ``now`` seconds of a peer without a pose. It may have moved at its top speed."""
+    @cached_property
+    def _peers(self) -> _Peers:
         estimate = self.estimate
         configuration = self.configuration
-        if (bounds := estimate.peers[name].range_bounds) is None:
-            return None
-        elapsed = now - estimate.stamp
-        travel = elapsed * top_speed(configuration, estimate.robot) if own is None else _length_of(own)
-        if name not in configuration.beacons:
-            travel += elapsed * top_speed(configuration, name)
-        return _widen(bounds, travel)
+        posed: list[_Posed] = []
+        unposed = []
+        poses: list[Array] = []
+        tangents: list[Array] = []
+        owners: list[int] = []
+        for name, peer in estimate.peers.items():
+            if peer.pose is None or peer.velocity is None or peer.tangent_covariance is None:
+                unposed.append((name, peer, self._find_top_speed(name)))
+                continue
+            twist = twist_of(peer.pose, peer.velocity, estimate.twist)
+            is_tag = peer.reason_code is ReasonCode.TAG or configuration.odometry.get(name) == "none"
+            is_fixed = name == WORLD or name in configuration.beacons
+            hypotheses = [each for each in peer.hypotheses if each.tangent_covariance is not None]
+            owners += [len(posed)] * (1 + len(hypotheses))
+            posed.append(_Posed(name, peer, twist, is_tag, is_fixed, len(poses), hypotheses))
+            modes: list[PeerEstimate | PeerHypothesis] = [peer, *hypotheses]
+            for each in modes:
+                assert each.pose is not None
+                assert each.tangent_covariance is not None
+                poses.append(each.pose)
+                tangents.append(each.tangent_covariance)
+        return _Peers(posed, PoseStack(poses, tangents, owners), unposed)
 
-    def _lower_status(
-        self, name: str, peer: PeerEstimate, seen: Relative, own: ReckonedMotion, elapsed: float
+    def _find_top_speed(self, name: str) -> float:
+        """Return how fast in m/s the range bounds of a peer without a pose widen by its own motion."""
+        is_still = self.estimate.peers[name].range_bounds is None or name in self.configuration.beacons
+        return 0.0 if is_still else top_speed(self.configuration, name)
+
+    def _move_peers(self, own: ReckonedMotion | None, now: float) -> dict[str, PeerEstimate]:
+        """Return all peers at ``now`` seconds, after the ego's ``own`` step."""
+        estimate = self.estimate
+        known = self._peers
+        elapsed = now - estimate.stamp
+        own_m = elapsed * top_speed(self.configuration, estimate.robot) if own is None else _length_of(own)
+        peers = dict(estimate.peers)
+        for name, peer, speed in known.unposed:
+            peers[name] = changed(
+                peer,
+                age=peer.age + elapsed,
+                measurement_age=_age_measurement(peer, elapsed),
+                range_bounds=_widen(peer.range_bounds, own_m + elapsed * speed),
+            )
+        steps = [self._find_step(each, now) for each in known.posed]
+        if own is None or not steps:
+            for each, step in zip(known.posed, steps, strict=True):
+                peers[each.name] = self._lose(each, own, step, own_m, elapsed)
+            return peers
+        usable = [step or _AT_REST for step in steps]
+        poses, covariances, tangents = known.stack.move(own, usable)
+        rows = poses.tolist()
+        rates = [_find_rates(rows[each.row], own.twist, usable[k].twist) for k, each in enumerate(known.posed)]
+        for each, step, velocity in zip(known.posed, steps, np.array(rates), strict=True):
+            peer = each.peer
+            row = each.row
+            if step is None or self._is_silent(each, step, elapsed):
+                peers[each.name] = self._lose(each, own, step, own_m, elapsed)
+                continue
+            peer = changed(
+                peer,
+                pose=poses[row],
+                covariance=covariances[row],
+                tangent_covariance=tangents[row],
+                hypotheses=_move_hypotheses(each, poses, covariances, tangents) if peer.hypotheses else (),
+                velocity=velocity,
+                age=peer.age + elapsed if step.age is None else step.age,
+                measurement_age=_age_measurement(peer, elapsed),
+                range_bounds=_widen(peer.range_bounds, own_m + _length_of(step)),
+            )
+            if peer.status is Status.TRACKED or peer.status is Status.POSITION:
+                peer = self._lower_status(each.name, peer, own, elapsed)
+            peers[each.name] = without_heading(peer) if each.is_tag else peer
+        return peers
+
+    def _find_step(self, posed: _Posed, now: float) -> ReckonedMotion | None:
+        """Return how a peer moves until ``now`` seconds, or None if its odometry has a discontinuity."""
+        if posed.is_tag:
+            return _step_of_tag(posed.twist, now - self.estimate.stamp, top_speed(self.configuration, posed.name))
+        if posed.is_fixed:
+            return _AT_REST
+        return self.dead_reckoning.step(posed.name, now, posed.twist, is_stalled=posed.peer.stalled)
+
+    def _is_silent(self, posed: _Posed, step: ReckonedMotion, elapsed: float) -> bool:
+        return _find_silence(posed.peer, step, elapsed) > self.configuration.status.age and not posed.is_fixed
+
+    def _lose(
+        self, posed: _Posed, own: ReckonedMotion | None, step: ReckonedMotion | None, own_m: float, elapsed: float
     ) -> PeerEstimate:
-        """Return a peer at the predicted pose ``seen`` with a lower status if it has become too uncertain."""
-        if peer.status is not Status.TRACKED and peer.status is not Status.POSITION:
-            return peer
-        pose, covariance, _ = seen
+        """Return a peer without its pose, because it has fallen silent or the step of either robot is unknown."""
+        peer = posed.peer
+        status = Status.AMBIGUOUS
+        reason = Reason(ReasonCode.TOO_FEW_MEASUREMENTS)
+        if own is not None and step is not None:
+            status = Status.ISOLATED
+            code = ReasonCode.NOT_MEASURED if posed.is_tag else ReasonCode.ODOMETRY_TIMEOUT
+            reason = because(code, robot=posed.name, seconds=_find_silence(peer, step, elapsed))
+        age = peer.age + elapsed if step is None or step.age is None else step.age
+        lost = PeerEstimate(None, None, status, 0.0, age, reason.text, reason.remedy or _WAIT, reason_code=reason.code)
+        bounds = _widen(peer.range_bounds, own_m + elapsed * self._find_top_speed(posed.name))
+        return changed(lost, jumps=peer.jumps, measurement_age=_age_measurement(peer, elapsed), range_bounds=bounds)
+
+    def _lower_status(self, name: str, peer: PeerEstimate, own: ReckonedMotion, elapsed: float) -> PeerEstimate:
+        """Return a located peer at its predicted pose, with a lower status if that has become too uncertain."""
+        pose = peer.pose
+        covariance = peer.covariance
+        assert pose is not None
+        assert covariance is not None
         ego = self.estimate.robot
         configuration = self.configuration
         if ego != WORLD and is_tracked(pose, covariance, configuration.status, is_peer=name != WORLD):
@@ -150,6 +225,8 @@ class Predictor(NamedTuple):
             return peer
         if ego != WORLD:
             age = self.dead_reckoning.odometry_age(ego, self.estimate.stamp + elapsed) if own.age is None else own.age
+            assert peer.tangent_covariance is not None
+            seen = Relative(pose, covariance, peer.tangent_covariance)
             noise = own.predicted_noise
             reason = blame_own_odometry(ego, seen, status, noise, age, configuration, is_world=name == WORLD) or reason
         return changed(
@@ -158,20 +235,6 @@ class Predictor(NamedTuple):
 
 
 _WAIT = "wait for an update"
-
-
-class _Moving(Struct, frozen=True):
-    """The inputs for predicting one peer's pose.
-
-    ``poses`` holds its best pose (3,) and then those of its hypotheses, each with its tangent covariance (3, 3).
-    """
-
-    name: str
-    peer: PeerEstimate
-    poses: list[tuple[Array, Array]]
-    step: ReckonedMotion
-    age: float
-    is_tag: bool
 
 
 def _step_of_tag(twist: Twist, elapsed: float, speed: float) -> ReckonedMotion:
@@ -185,14 +248,25 @@ def _length_of(step: ReckonedMotion) -> float:
     return hypot(x, y)
 
 
-def _widen(bounds: tuple[float, float], travel: float) -> tuple[float, float]:
-    return max(bounds[0] - travel, 0.0), bounds[1] + travel
+def _widen(bounds: tuple[float, float] | None, travel: float) -> tuple[float, float] | None:
+    return bounds and (max(bounds[0] - travel, 0.0), bounds[1] + travel)
 
 
-def _without_pose(peer: PeerEstimate, status: Status, reason: Reason, age: float) -> PeerEstimate:
-    remedy = reason.remedy or _WAIT
-    lost = PeerEstimate(None, None, status, 0.0, age, reason.text, remedy, reason_code=reason.code)
-    return changed(lost, jumps=peer.jumps, measurement_age=peer.measurement_age)
+def _age_measurement(peer: PeerEstimate, elapsed: float) -> float | None:
+    return None if peer.measurement_age is None else peer.measurement_age + elapsed
+
+
+def _find_silence(peer: PeerEstimate, step: ReckonedMotion, elapsed: float) -> float:
+    """Return the age in seconds of the data that has moved a peer by a step, ``elapsed`` seconds after its update."""
+    if peer.measurement_age is not None:
+        return peer.measurement_age + elapsed
+    return peer.age + elapsed if step.age is None else step.age
+
+
+def _move_hypotheses(posed: _Posed, poses: Array, covariances: Array, tangents: Array) -> tuple[PeerHypothesis, ...]:
+    """Return the hypotheses of a peer at their rows of the moved stack."""
+    rows = enumerate(posed.hypotheses, posed.row + 1)
+    return tuple([PeerHypothesis(each.probability, poses[k], covariances[k], tangents[k]) for k, each in rows])
 
 
 def _moved_team_pose(
@@ -216,52 +290,3 @@ def twist_of(pose: Array, velocity: Array, own: Twist) -> Twist:
     vx = dx + own[0] - own[2] * y
     vy = dy + own[1] + own[2] * x
     return c * vx + s * vy, c * vy - s * vx, dtheta + own[2]
-
-
-def _propagate(peers: Sequence[_Moving], own: ReckonedMotion) -> Iterator[Relative]:
-    """Move the relative poses of all peers and their hypotheses by their steps and the ego's, in the given order."""
-    poses, tangents = map(np.array, zip(*(row for peer in peers for row in peer.poses), strict=True))
-    steps = [peer.step for peer in peers for _ in peer.poses]
-    if any(step.replaced_noise is not None for step in (own, *steps)):
-        tangents = _without_replaced_noise(poses, tangents, own, steps)
-    motions = np.array([step.motion for step in steps])
-    noises = np.array([step.noise for step in steps])
-    moved = se2.between(own.motion, se2.compose(poses, motions))
-    grown = move_covariance(tangents, motions) + move_covariance(own.noise, moved) + noises
-    return map(Relative, moved, with_second_order(moved, first_order(moved, grown)), grown, strict=True)
-
-
-def _without_replaced_noise(
-    poses: Array, tangents: Array, own: ReckonedMotion, steps: Sequence[ReckonedMotion]
-) -> Array:
-    """Remove from tangent covariances (K, 3, 3) the noise of the update's predictions that odometry has replaced."""
-    rest = tangents - [_AT_REST.noise if step.replaced_noise is None else step.replaced_noise for step in steps]
-    if own.replaced_noise is not None:
-        rest -= move_covariance(own.replaced_noise, poses)
-    # An update caps very large covariances, which then no longer contain all of that noise.
-    return np.where(np.linalg.eigvalsh(rest)[:, :1, None] > 0.0, rest, tangents)
-
-
-def _moved_peer(moving: _Moving, seen: Relative, rest: Iterator[Relative], twist: Twist, own_m: float) -> PeerEstimate:
-    """Return a peer at its predicted pose ``seen``. Those of its hypotheses are the next in ``rest``.
-
-    The ego has this ``twist``, and has traveled ``own_m`` meters.
-    """
-    peer = moving.peer
-    pose, covariance, tangent = seen
-    if hypotheses := peer.hypotheses:
-        known = (each for each in hypotheses if each.tangent_covariance is not None)
-        hypotheses = tuple(PeerHypothesis(each.probability, *next(rest)) for each in known)
-    if (bounds := peer.range_bounds) is not None:
-        bounds = _widen(bounds, own_m + _length_of(moving.step))
-    peer = changed(
-        peer,
-        pose=pose,
-        covariance=covariance,
-        tangent_covariance=tangent,
-        hypotheses=hypotheses,
-        velocity=relative_velocity(pose, twist, moving.step.twist),
-        age=moving.age,
-        range_bounds=bounds,
-    )
-    return without_heading(peer) if moving.is_tag else peer

@@ -15,6 +15,7 @@ from functools import partial
 from math import floor, inf
 from operator import attrgetter
 from typing import NamedTuple
+from weakref import ref
 
 import numpy as np
 
@@ -77,6 +78,8 @@ class TeamFrame:
         self._origins: dict[SegmentKey, tuple[int, Array]] = {}
         """The reference's odometry pose at a keyframe, which replaces the odometry that the store has dropped."""
         self._old_starts: defaultdict[str, set[float]] = defaultdict(set)
+        self._carried: tuple[ref[TeamNow], tuple[SegmentKey, float], _Carrier | None] | None = None
+        """The last carrier with its update, which all robots that share a team ask for in turn."""
 
     def add_world_pose(self, stamp: float, *, is_fix: bool) -> None:
         """Note a fix or a known initial pose at ``stamp`` seconds, from which on the team frame is the world's."""
@@ -90,6 +93,7 @@ class TeamFrame:
         Live robots have each received the odometry from a different time on, so only announced poses count from now on.
         """
         self._is_live = True
+        self._carried = None
         if announced is None:
             return
         if announced.covariance is not None and self.world_since == inf:
@@ -182,6 +186,11 @@ class TeamFrame:
 
     def carrier(self, view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
         """Return a robot's pose in the team frame at ``now`` seconds by its odometry, or None if it has no origin."""
+        if self._carried is None or self._carried[0]() is not team or self._carried[1] != (segment.key, now):
+            self._carried = ref(team), (segment.key, now), self._find_carrier(view, team, segment, now)
+        return self._carried[2]
+
+    def _find_carrier(self, view: MeasurementView, team: TeamNow, segment: Segment, now: float) -> _Carrier | None:
         core = segment.core
         known = list(self._announced_on(view, team, segment, now))[-2:]
         if self._is_live and not known:
@@ -331,9 +340,8 @@ def find_site_pose(world: PeerEstimate, jumps: int, limits: StatusLimits) -> Tea
 def located_by_odometry(estimate: Estimate) -> set[str]:
     """Return the located peers, without the tags. A tag has no heading, so it cannot pass on a frame."""
     located = (Status.TRACKED, Status.POSITION)
-    return {
-        name for name, peer in estimate.items() if peer.status in located and peer.reason_code is not ReasonCode.TAG
-    }
+    peers = estimate.peers.items()
+    return {name for name, peer in peers if peer.status in located and peer.reason_code is not ReasonCode.TAG}
 
 
 def compose_team_pose(

@@ -102,7 +102,7 @@ class RobotView:
             peers = dict(sorted((self._outside(team.members) | peers).items()))
         for name in sorted(known - peers.keys() - {self._robot}):
             peers[name] = _isolated(rejected_odometry(view, name) or self._lacking_odometry(name), inf)
-        if team.tags or view.configuration.odometry:
+        if team.tags or view.configuration.tags:
             peers |= self._tags(peers)
         if (world := self._world()) is not None:
             peers[WORLD] = world

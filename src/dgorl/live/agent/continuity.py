@@ -49,7 +49,7 @@ class Continuity:
                 self._jumps = self._published_jumps + 1 - own.jumps
             self._published_jumps = own.jumps + self._jumps
             self.unused_jumps = max(self.unused_jumps, self._published_jumps + 1)
-        return predictor._replace(estimate=_with_jumps(estimate, self._published_jumps))
+        return replace(predictor, estimate=_with_jumps(estimate, self._published_jumps))
 
     def _advance(self, previous: Predictor, own_motion: DeadReckoning, estimate: Estimate) -> None:
         before = previous.estimate

@@ -131,6 +131,30 @@ def test_a_prediction_applies_the_estimated_calibration():
     np.testing.assert_allclose(*distances, atol=0.08)
 
 
+@pytest.mark.parametrize("gyro", [False, True])
+@pytest.mark.parametrize("shuffled", [0, 12])
+@pytest.mark.parametrize("motion", [{}, {"lag": 0.15}])
+def test_a_prediction_does_not_depend_on_earlier_ones(gyro, shuffled, motion):
+    """Each prediction extends the odometry that the one before has integrated, unless a late measurement changes it."""
+    before = [*weaving("r1", 0, 32, gyro=gyro), *weaving("peer", 0, 29, gyro=gyro)]
+    later = sorted([*weaving("r1", 32, 45, gyro=gyro), *weaving("peer", 29, 45, gyro=gyro)], key=known_at)
+    ranks = np.arange(len(later)) + np.random.default_rng(0).uniform(0, shuffled, len(later))
+    later = [later[k] for k in np.argsort(ranks)]
+    continuing = started(before, Configuration(motion=motion))
+    continuing.update(3.2)
+    for count, m in enumerate(later, 1):
+        continuing.add(m)
+        now = max(3.21, *map(known_at, later[:count]))
+        predicted = continuing.predict(now)["peer"]
+        if count % 7 == 0:
+            fresh = started(before, Configuration(motion=motion))
+            fresh.update(3.2)
+            for each in later[:count]:
+                fresh.add(each)
+            np.testing.assert_allclose(predicted.pose, fresh.predict(now)["peer"].pose, atol=1e-9)
+            np.testing.assert_allclose(predicted.covariance, fresh.predict(now)["peer"].covariance, atol=1e-9)
+
+
 def test_predictions_do_not_change_later_updates():
     measurements = [*weaving("r1", 0, 60, gyro=True), *weaving("peer", 0, 60)]
     predicting = started(measurements)
