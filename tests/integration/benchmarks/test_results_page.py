@@ -124,6 +124,14 @@ def test_a_short_run_writes_the_section(page: Path, section: str) -> None:
 
 
 @pytest.mark.slow
+def test_each_interface_has_a_load(page: Path) -> None:
+    results.main(["--page", str(page), "--only", "interfaces", "--seconds", "6"])
+    rows = read_table(results.read_section(page, "interfaces"))
+    assert list(rows) == ["3", "8", "20"]
+    assert all(float(cell) > 0.0 for row in rows.values() for cell in row.values())
+
+
+@pytest.mark.slow
 def test_a_short_drive_gives_a_row_for_each_setup(page: Path, tmp_path: Path) -> None:
     results.main(
         ["--page", str(page), "--only", "steering", "--seeds", "1", "--seconds", "15", "--data", str(tmp_path)]
