@@ -146,6 +146,14 @@ def test_huge_offsets_that_all_differ_misplace_nobody(seed):
     found = replay(with_offsets(team(4, seed), offsets))
     assert found.wrong == 0
     assert found.offsets == pytest.approx(offsets, abs=1.0)
+    assert not found.checkpoint.levels
+
+
+@pytest.mark.slow
+def test_a_search_that_misses_huge_offsets_once_does_not_restart_their_confirmation():
+    """Without the earlier winner among its guesses, these teams are located for 12 % of the time or less."""
+    offsets = {"r1": 75.0, "r2": 29.0, "r3": 63.0, "r4": 47.0}
+    assert np.mean([replay(with_offsets(team(4, seed), offsets)).located for seed in (3, 5, 12)]) > 0.4
 
 
 def test_links_that_are_all_too_long_get_their_own_offsets_once_those_of_the_radios_are_adopted():

@@ -12,6 +12,7 @@ from dgorl.estimator.expansion.rivals.table import COARSE_HEIGHT_SIGMA_M, Fit
 from dgorl.estimator.optimization.calibration.priors import find_coarseness
 from dgorl.estimator.optimization.graph.component import Component, Group, Step
 from dgorl.estimator.sensors.statistics import STATISTICS
+from dgorl.estimator.sensors.wide_offsets import WideOffsets
 from dgorl.estimator.store.view import MeasurementView
 
 
@@ -32,14 +33,20 @@ def has_rivals(view: MeasurementView) -> bool:
     return may_be_wide(view) or (bool(view.heights) and view.given.calibration is True)
 
 
-def weigh_rivals(step: Step, solution: Component, bodies: Sequence[Group]) -> Weighing | None:
-    """Weigh the rivals by the data of a solution, whose ``bodies`` may be placed otherwise. None means no evidence."""
+def weigh_rivals(
+    step: Step, solution: Component, bodies: Sequence[Group], earlier: WideOffsets | None
+) -> Weighing | None:
+    """Weigh the rivals by the data of a solution, whose ``bodies`` may be placed otherwise. None means no evidence.
+
+    ``earlier`` holds the offsets that await their confirmation, if any.
+    """
     is_multipath = find_coarseness(step.view, step.now) >= STATISTICS.sensors.coarseness_of_multipath
-    offsets = _attempt(lambda: fit_offsets(step, solution, bodies)) if may_be_wide(step.view) else []
+    offsets = _attempt(lambda: fit_offsets(step, solution, bodies, earlier)) if may_be_wide(step.view) else []
     if _has_coarse_heights(step, solution):  # Their errors matter less at longer distances, which mimics short ranges.
-        offsets = list(filter(_lengthens, offsets))
+        offsets = [each for each in offsets if _lengthens(each, WideOffsets())]
     # Each robot on the ground costs a search, so they are tried only if the ranges are too long.
-    tries_ground = any(_wins(each, is_multipath=is_multipath) for each in offsets if _lengthens(each))
+    present = step.view.sensors.wide_offsets
+    tries_ground = any(_wins(each, is_multipath=is_multipath) for each in offsets if _lengthens(each, present))
     levels = _attempt(lambda: fit_levels(step, solution, bodies, tries_ground=tries_ground))
     if winners := [each for each in (*offsets, *levels) if _wins(each, is_multipath=is_multipath)]:
         return Weighing(max(winners, key=attrgetter("log_odds")), wins=True)
@@ -58,9 +65,10 @@ def _has_coarse_heights(step: Step, solution: Component) -> bool:
     return any(variance > COARSE_HEIGHT_SIGMA_M**2 for _, variance in filter(None, newest))
 
 
-def _lengthens(fit: Fit) -> bool:
-    """Return whether some offsets shorten no link by much, as no level does."""
-    return bool(fit.offsets.in_all(list(combinations(fit.variances, 2))).min() > -fit.rival.least_change_m)
+def _lengthens(fit: Fit, other: WideOffsets) -> bool:
+    """Return whether some offsets make no link much shorter than the ``other`` ones do, as no level does."""
+    pairs = list(combinations(fit.variances, 2))
+    return bool((fit.offsets.in_all(pairs) - other.in_all(pairs)).min() > -fit.rival.least_change_m)
 
 
 def _attempt(fit: Callable[[], list[Fit]]) -> list[Fit]:

@@ -42,8 +42,11 @@ def may_be_wide(view: MeasurementView) -> bool:
     return view.given.calibration is True and not is_stated and len(view.tables["range"]) > 0
 
 
-def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> list[Fit]:
-    """Return the fits to the ranges of a solution, if it has any. Raises Undetermined if a pose is undetermined."""
+def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group], earlier: WideOffsets | None) -> list[Fit]:
+    """Return the fits to the ranges of a solution, if it has any. Raises Undetermined if a pose is undetermined.
+
+    The ``earlier`` winner is tried again, or a search that misses it once would restart its confirmation.
+    """
     sensors = step.view.sensors
     unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
     step = replace(step, view=step.view.with_sensors(unjudged))
@@ -57,7 +60,7 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group]) -> lis
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
     alike, unequal = find_shortest_ranges(coarse)
-    fit = partial(_fit_widely, step, _Start(graph, coarse, start, narrow), has_bodies=len(bodies) > 1)
+    fit = partial(_fit_widely, step, _Start(graph, coarse, start, narrow, earlier), has_bodies=len(bodies) > 1)
     fits = fit(alike, is_compared=unequal is not None)
     if unequal is None:
         return fits
@@ -75,6 +78,7 @@ class _Start(NamedTuple):
     coarse: CoarseGraph
     poses: Array
     narrow: Optima
+    earlier: WideOffsets | None
 
 
 def _fit_widely(
@@ -84,8 +88,9 @@ def _fit_widely(
 
     A fit that ``is_compared`` with that of another prior always has the costs of the full graph.
     """
-    graph, coarse, start, narrow = solution
+    graph, coarse, start, narrow, earlier = solution
     sensors = step.view.sensors
+    present = sensors.wide_offsets
     own = graph.calibration
     assert own is not None
     prior = _widen(own, shortest)
@@ -93,11 +98,10 @@ def _fit_widely(
     widened = _with_prior(coarse, prior)
     wide = widened.improve(narrow)
     if has_bodies:
-        guesses = [narrow.values[0].copy()]
-        guesses[0][own.is_offset] = shortest.guess_offsets(pairs)
-        if np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m:
-            guesses.append(wide.values[0])
-        for values in guesses:
+        offsets = [shortest.guess_offsets(pairs)]
+        if earlier is not None:
+            offsets.append(earlier.of_pairs(pairs) - present.of_pairs(pairs))
+        for values in _list_guesses(own, narrow, wide, offsets):
             wide = distinct(concatenate_optima(wide, search_anew(step, graph, widened, start, values)), 1)
     # The wide prior may only have led to a better arrangement, which the narrow one allows too.
     again = coarse.improve(replace(wide, values=np.where(own.is_offset, 0.0, wide.values)))
@@ -106,7 +110,6 @@ def _fit_widely(
     starts = concatenate_optima(narrow, wide)
     narrow = distinct(concatenate_optima(narrow, again), 1)
     wide = distinct(wide, 1)
-    present = sensors.wide_offsets
 
     def describe(rival: Rival, usual: Optima, optimum: Optima, found: WideOffsets) -> Fit:
         gain = float(usual.cost[0] - optimum.cost[0])
@@ -136,6 +139,14 @@ def _fit_widely(
     if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or may_be_blocked:
         return [fit]
     return [fit, describe(LINK_OFFSETS, narrow, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
+
+
+def _list_guesses(own: OwnCalibration, narrow: Optima, wide: Optima, offsets: Sequence[Array]) -> list[Array]:
+    """Return the calibrations (p,) to search with: some ``offsets`` of the links, and the wide ones if these differ."""
+    guesses = narrow.values[:1].repeat(len(offsets), axis=0)
+    guesses[:, own.is_offset] = offsets
+    differ = np.ptp(wide.values[0, own.is_offset]) >= STATISTICS.sensors.least_wide_offset_m
+    return [*guesses, wide.values[0]] if differ else list(guesses)
 
 
 def _is_negligible(fit: Fit) -> bool:

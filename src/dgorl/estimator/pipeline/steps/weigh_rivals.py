@@ -42,7 +42,7 @@ def weigh_tracked_rivals(checkpoint: Checkpoint, step: Step) -> Checkpoint:
         if not due:
             continue
         solution = _without_old_conclusions(step, track, doubts)
-        if (found := _weigh_near(step, solution, [solution.members], due)) is None:
+        if (found := _weigh_near(step, solution, [solution.members], due, doubts)) is None:
             continue
         doubts = _note(doubts, found, step.now).revised(found.fit.variances)
         checkpoint = replace(checkpoint, offset_doubts=doubts)
@@ -74,7 +74,7 @@ def weigh_searched_rivals(checkpoint: Checkpoint, sets: Sequence[HypothesisSet],
         best = each.hypotheses[0].component
         best = _without_robots_priors(best) if has_candidate else best
         merging = [key for pair in each.accepted_pairs for key in pair]
-        if (found := _weigh_near(step, best, each.groups, merging or best.segments)) is None:
+        if (found := _weigh_near(step, best, each.groups, merging or best.segments, doubts)) is None:
             continue
         doubts = _note(doubts, found, step.now)
         is_safe = found.is_clear and found.fit.offsets.is_shared and not checkpoint.tracks
@@ -183,13 +183,16 @@ def _without_robots_priors(solution: Component) -> Component:
     return replace(solution, priors=excerpt(solution, beacons).priors if beacons else ())
 
 
-def _weigh_near(step: Step, solution: Component, bodies: Sequence[Group], due: Sequence[SegmentKey]) -> Weighing | None:
+def _weigh_near(
+    step: Step, solution: Component, bodies: Sequence[Group], due: Sequence[SegmentKey], doubts: OffsetDoubts
+) -> Weighing | None:
     """Weigh the rivals of a solution's robots. Of a large team, these are the ones around one that is ``due``."""
     if len(solution.segments) > SEARCH.max_calibrated_segments:
         center = Random(step.index).choice(due)
         solution = excerpt(solution, nearest_segments(solution, [center])[: SEARCH.max_verified_segments])
     kept = (tuple(key for key in body if key in solution.sequences) for body in bodies)
-    return weigh_rivals(step, solution, list(filter(None, kept)))
+    earlier = (doubts.candidates[key.robot].offsets for key in solution.segments if key.robot in doubts.candidates)
+    return weigh_rivals(step, solution, list(filter(None, kept)), next(earlier, None))
 
 
 def _differs(track: Track, offsets: WideOffsets) -> bool:
