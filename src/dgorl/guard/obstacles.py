@@ -69,9 +69,8 @@ class Obstacle(Struct, frozen=True):
         if self.samples is not None:
             return self.samples()
         ray, sigma = self._find_bearing()
-        return self.distance * ray * np.exp(1j * sigma * _NORMAL), np.full(
-            SAMPLES, self.velocity or -self.approach * ray
-        )
+        positions = self.distance * ray * np.exp(1j * sigma * _NORMAL)
+        return positions, np.full(SAMPLES, self.velocity or -self.approach * ray)
 
     def is_clear_of(self, places: Sequence[complex], seconds: float) -> bool:
         """Return whether it is certain without samples that none comes too near to some places within a time."""
@@ -141,7 +140,7 @@ def index_of(direction: float) -> int:
 
 def look_along(limits: Array, directions: Array) -> Array:
     """Return those of the ``limits`` along ``ANGLES`` that are nearest to some directions in radians."""
-    return limits.take(np.rint(directions * _STEPS_PER_RADIAN).astype(np.intp), mode="wrap")
+    return limits.take(np.rint(directions * _STEPS_PER_RADIAN).astype(np.intp) % len(ANGLES))
 
 
 def select_limiting(obstacles: Sequence[Obstacle], brakes: Brakes, speed: float) -> list[Obstacle]:

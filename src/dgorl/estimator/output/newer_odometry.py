@@ -106,9 +106,8 @@ class NewerOdometry:
 
 def _mean_rates(odometry: Sequence[Movement], samples: Sequence[YawRate]) -> list[float | None]:
     """Return the gyro's mean yaw rate in each odometry measurement, or None where it is not needed or not known."""
-    since = min([m.start for m in odometry]) - GYRO.hold_s
-    recent = sorted([(sample.stamp, sample.yaw_rate) for sample in samples if sample.stamp >= since])
-    return [None if m.gyro_aided else _find_mean(recent, m.start, m.end) for m in odometry]
+    ordered = sorted([(sample.stamp, sample.yaw_rate) for sample in samples])
+    return [None if m.gyro_aided else _find_mean(ordered, m.start, m.end) for m in odometry]
 
 
 def _find_mean(samples: Sequence[tuple[float, float]], start: float, end: float) -> float | None:
