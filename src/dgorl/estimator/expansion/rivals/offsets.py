@@ -30,7 +30,7 @@ from dgorl.estimator.sensors.models import Calibration
 from dgorl.estimator.sensors.priors import supplied_sigma
 from dgorl.estimator.sensors.range import OFFSET
 from dgorl.estimator.sensors.statistics import STATISTICS
-from dgorl.estimator.sensors.wide_offsets import WideOffsets, count_shared_radios
+from dgorl.estimator.sensors.wide_offsets import Pair, WideOffsets, count_shared_radios
 from dgorl.estimator.store.view import MeasurementView
 from dgorl.se2 import Array
 from dgorl.sensing.radio import MINIMUM_DISTANCE
@@ -99,7 +99,7 @@ def _fit_widely(
     wide = widened.improve(narrow)
     if has_bodies:
         offsets = [shortest.guess_offsets(pairs)]
-        if earlier is not None:
+        if earlier is not None and not earlier.links:  # The prior of this search allows only those of the radios.
             offsets.append(earlier.of_pairs(pairs) - present.of_pairs(pairs))
         for values in _list_guesses(own, narrow, wide, offsets):
             wide = distinct(concatenate_optima(wide, search_anew(step, graph, widened, start, values)), 1)
@@ -121,7 +121,8 @@ def _fit_widely(
 
     def describe_radios(usual: Optima, optimum: Optima) -> Fit:
         radios = present.of_pairs(pairs) + optimum.values[0, own.is_offset]
-        return describe(RADIO_OFFSETS, usual, optimum, present.fitted_to(dict(zip(pairs, radios, strict=True))))
+        found = present.fitted_to(dict(zip(pairs, radios, strict=True)))
+        return describe(RADIO_OFFSETS, usual, optimum, _complete(found, earlier, pairs))
 
     if not is_compared and not present and _is_negligible(fit := describe_radios(narrow, wide)):
         return [fit]
@@ -139,6 +140,16 @@ def _fit_widely(
     if linked.cost[0] > (1 - CLEAR_SHARE) * wide.cost[0] or may_be_blocked:
         return [fit]
     return [fit, describe(LINK_OFFSETS, narrow, linked, present.fitted_by_links(dict(zip(pairs, links, strict=True))))]
+
+
+def _complete(found: WideOffsets, earlier: WideOffsets | None, pairs: Sequence[Pair]) -> WideOffsets:
+    """Return the ``earlier`` winner if it has further radios, and some pairs confirm it.
+
+    A radio whose offset is not adopted yet fits nothing, so its robot is soon left out of the search.
+    """
+    if earlier is None or earlier.links or not earlier.radios.keys() > found.radios.keys():
+        return found
+    return earlier if earlier.agrees_with(found, pairs) else found
 
 
 def _list_guesses(own: OwnCalibration, narrow: Optima, wide: Optima, offsets: Sequence[Array]) -> list[Array]:
