@@ -45,7 +45,8 @@ def may_be_wide(view: MeasurementView) -> bool:
 def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group], earlier: WideOffsets | None) -> list[Fit]:
     """Return the fits to the ranges of a solution, if it has any. Raises Undetermined if a pose is undetermined.
 
-    The ``earlier`` winner is tried again, or a search that misses it once would restart its confirmation.
+    If the ``earlier`` winner has huge offsets, it is tried again. The search often misses those, which would restart
+    their confirmation. A faulty sensor can mimic smaller ones, so they must be found anew each time.
     """
     sensors = step.view.sensors
     unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
@@ -60,7 +61,9 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group], earlie
     coarse = coarsen(graph, start)
     narrow = coarse.resume(start[None], graph.values_of(sensors.calibration))
     alike, unequal = find_shortest_ranges(coarse)
-    fit = partial(_fit_widely, step, _Start(graph, coarse, start, narrow, earlier), has_bodies=len(bodies) > 1)
+    fit = partial(
+        _fit_widely, step, _Start(graph, coarse, start, narrow, _if_huge(earlier)), has_bodies=len(bodies) > 1
+    )
     fits = fit(alike, is_compared=unequal is not None)
     if unequal is None:
         return fits
@@ -69,6 +72,13 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group], earlie
     left_nats = [each.misfit_nats - each.gain_nats for each in (fits[0], other[0])]
     is_clear = left_nats[1] < min((1 - CLEAR_SHARE) * left_nats[0], left_nats[0] - RADIO_OFFSETS.cost_nats)
     return other if is_clear else fits
+
+
+def _if_huge(offsets: WideOffsets | None) -> WideOffsets | None:
+    """Return some offsets if they are those of radios only, and the largest is as long as an unusual range."""
+    if not offsets or offsets.links:
+        return None
+    return offsets if 2 * max(offsets.radios.values()) > STATISTICS.sensors.unusual_range_m else None
 
 
 class _Start(NamedTuple):
@@ -99,7 +109,7 @@ def _fit_widely(
     wide = widened.improve(narrow)
     if has_bodies:
         offsets = [shortest.guess_offsets(pairs)]
-        if earlier is not None and not earlier.links:  # The prior of this search allows only those of the radios.
+        if earlier is not None:
             offsets.append(earlier.of_pairs(pairs) - present.of_pairs(pairs))
         for values in _list_guesses(own, narrow, wide, offsets):
             wide = distinct(concatenate_optima(wide, search_anew(step, graph, widened, start, values)), 1)
@@ -147,7 +157,7 @@ def _complete(found: WideOffsets, earlier: WideOffsets | None, pairs: Sequence[P
 
     A radio whose offset is not adopted yet fits nothing, so its robot is soon left out of the search.
     """
-    if earlier is None or earlier.links or not earlier.radios.keys() > found.radios.keys():
+    if earlier is None or not earlier.radios.keys() > found.radios.keys():
         return found
     return earlier if earlier.agrees_with(found, pairs) else found
 
