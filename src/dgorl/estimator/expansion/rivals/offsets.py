@@ -46,7 +46,7 @@ def fit_offsets(step: Step, solution: Component, bodies: Sequence[Group], earlie
     """Return the fits to the ranges of a solution, if it has any. Raises Undetermined if a pose is undetermined.
 
     If the ``earlier`` winner has huge offsets, it is tried again. The search often misses those, which would restart
-    their confirmation. A faulty sensor can mimic smaller ones, so they must be found anew each time.
+    their confirmation. A faulty sensor can mimic smaller ones, so each search must find those by itself.
     """
     sensors = step.view.sensors
     unjudged = replace(sensors.with_calibration(without_offsets(sensors.calibration)), left_out=LeftOut())
@@ -94,7 +94,7 @@ class _Start(NamedTuple):
 def _fit_widely(
     step: Step, solution: _Start, shortest: ShortestRanges, *, has_bodies: bool, is_compared: bool
 ) -> list[Fit]:
-    """Return the fits under the prior that some shortest ranges allow. Several bodies are searched for anew.
+    """Return the fits under the prior that some shortest ranges allow. With several bodies, the search runs again.
 
     A fit that ``is_compared`` with that of another prior always has the costs of the full graph.
     """
