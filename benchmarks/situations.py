@@ -1,19 +1,17 @@
 """What to expect in each situation, measured on teams of the gate's families that serve for nothing else."""
 
-import os
 from collections.abc import Sequence
-from concurrent.futures import ProcessPoolExecutor
 from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import NamedTuple
 
 import numpy as np
-from threadpoolctl import threadpool_limits
 
 from benchmarks.gate.teams import FAMILIES, ROUND_SPAN
 from benchmarks.options import Options
 from benchmarks.population import MISLED_S, Outcome, judge
+from benchmarks.processes import open_pool
 from benchmarks.scoring import is_wrong_and_near, run, squared_errors
 from benchmarks.tables import INTERVALS, median_time, number, table, with_interval
 from dgorl.measurements import known_at
@@ -74,7 +72,7 @@ class Sums(NamedTuple):
 def measure(options: Options, situations: Sequence[Situation] = SITUATIONS) -> str:
     """Return the table of some situations, with unknown initial poses."""
     rows = []
-    with ProcessPoolExecutor(os.cpu_count(), initializer=threadpool_limits, initargs=(1,)) as pool:
+    with open_pool() as pool:
         for each in situations:
             numbers = [RESERVED_ROUND * ROUND_SPAN + seed for seed in options.seed_range(each.teams)]
             teams = list(pool.map(partial(replay_team, each.family, options.seconds), numbers))

@@ -2,16 +2,15 @@
 
 import os
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 
 import numpy as np
-from threadpoolctl import threadpool_limits
 
 from benchmarks.gate.results import Result
 from benchmarks.gate.results import measure as measure_team
 from benchmarks.gate.teams import GateTeam, draw_round
 from benchmarks.options import Options
+from benchmarks.processes import open_pool
 from benchmarks.safeguards.patches import Switch, applied, watching
 from benchmarks.safeguards.switches import SWITCHES, find_switch
 from benchmarks.tables import describe_seeds, table
@@ -44,7 +43,7 @@ def measure_worth(names: Sequence[str], rounds: Iterable[int], families: Collect
     switches = {name: find_switch(name) for name in names}
     drawn = (team for number in rounds for team in draw_round(number) if not families or team.family in families)
     teams = [team for team in drawn if any(_concerns(switch, team) for switch in switches.values())]
-    with ProcessPoolExecutor(jobs, initializer=threadpool_limits, initargs=(1,)) as pool:
+    with open_pool(jobs) as pool:
         found = list(pool.map(partial(compare_team, names), teams))
     rows = (describe(switch, [each[name] for each in found if name in each]) for name, switch in switches.items())
     return table(HEADER, rows)

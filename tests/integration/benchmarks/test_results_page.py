@@ -1,5 +1,6 @@
 """``make results`` scores estimates correctly and rewrites only the sections that it measures."""
 
+import os
 import re
 from math import inf
 from pathlib import Path
@@ -7,6 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from benchmarks import faults, results, summary, wrong_frames
+from benchmarks.processes import open_pool
 from benchmarks.scoring import score
 from benchmarks.tables import median_with_interval, read_table, table
 
@@ -32,6 +34,11 @@ def pair() -> PairRecord:
 def page(tmp_path: Path) -> Path:
     (tmp_path / "results.md").write_text("".join(each.read_text() for each in PAGES))
     return tmp_path / "results.md"
+
+
+def test_workers_are_children_so_that_a_section_counts_their_cpu_time() -> None:
+    with open_pool(1) as pool:
+        assert pool.submit(os.getppid).result() == os.getpid()
 
 
 def test_each_section_stands_once_on_its_own_page() -> None:
