@@ -52,10 +52,15 @@ class Journey:
 class WithoutWeaves(Formation):
     """A formation controller that follows the suggested maneuvers only until the robot first tracks all its peers."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._started = set[str]()
+
     def command(self, estimate: Estimate) -> tuple[float, float]:
-        """Return the speed and turn rate for a robot, ignoring maneuvers once it has started to drive in formation."""
-        has_started = self._controllers[estimate.robot].has_started
-        return super().command(replace(estimate, maneuvers={}) if has_started else estimate)
+        """Return the speed and turn rate for a robot, ignoring maneuvers once it has tracked all its peers."""
+        if _tracks_all(estimate):
+            self._started.add(estimate.robot)
+        return super().command(replace(estimate, maneuvers={}) if estimate.robot in self._started else estimate)
 
 
 def measure(options: Options) -> str:
@@ -83,7 +88,11 @@ def drive_at_random(seed: int) -> Controller:
 
 def is_tracked(step: LoopStep) -> bool:
     """Return whether every robot tracks every other."""
-    return all(peer.status is Status.TRACKED for estimate in step.estimates.values() for peer in estimate.values())
+    return all(map(_tracks_all, step.estimates.values()))
+
+
+def _tracks_all(estimate: Estimate) -> bool:
+    return all(peer.status is Status.TRACKED for peer in estimate.values())
 
 
 def start(loop: ClosedLoop, controller: Controller, seconds: float, wait: float = 0.5) -> Start:
