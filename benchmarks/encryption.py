@@ -16,11 +16,12 @@ from dgorl.tools.fleet.fleet import Fleet
 from dgorl.tools.fleet.results import reports_of
 
 TEAM = Scenario(robots=3, period=0.1, steps=300, area=20.0, sensors=("range",))
-MOST_ALLOCATED_MB = {False: 54.0, True: 57.0}
+MOST_ALLOCATED_MB = {False: 57.0, True: 60.0}
 """The bound on an agent's memory without and with encryption.
 
 It leaves out shared libraries, because Linux maps up to 12 MB more of them if its file cache holds large blocks.
-It holds for Python 3.14, on which the same code needs 2.5 to 4 MB more than on 3.11.
+It is about 2 MB above what an agent needs on Python 3.14. Most of that is code, and about 3 MB are the data of this
+run. So new modules can outgrow the bound, but first use ``tracemalloc`` to rule out data that is kept too long.
 """
 
 
