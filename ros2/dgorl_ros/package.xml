@@ -1,7 +1,7 @@
 <?xml version="1.0"?>
 <package format="3">
   <name>dgorl_ros</name>
-  <version>0.13.0</version>
+  <version>0.14.0</version>
   <description>Launch files, parameters and RViz configuration for DGORL, the relative localization of robot teams.</description>
   <!-- The format requires an address. The project has none, so this one is reserved for examples. -->
   <maintainer email="dgorl@example.org">The DGORL developers</maintainer>

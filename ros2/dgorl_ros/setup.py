@@ -4,7 +4,7 @@ from setuptools import setup
 
 setup(
     name="dgorl_ros",
-    version="0.13.0",
+    version="0.14.0",
     packages=["dgorl_ros"],
     data_files=[
         ("share/ament_index/resource_index/packages", ["resource/dgorl_ros"]),

@@ -96,7 +96,7 @@ if TYPE_CHECKING:
     from dgorl.tools.plotting.live import Map, draw
     from dgorl.tools.smoothing.smoother import Smoothed, smooth
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"
 __all__ = [  # `open` is left out: `from dgorl import *` must not replace Python's
     "WORLD",
     "Bearing",
