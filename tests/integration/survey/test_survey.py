@@ -82,6 +82,24 @@ def test_a_gap_in_the_odometry_starts_a_second_path_in_the_same_frame():
     assert rms(errors_of(hall, survey, aligns=True)) < 0.25
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(3))
+def test_noisy_odometry_neither_shrinks_a_survey_nor_blames_its_entries(seed):
+    log = dgorl.simulate(dgorl.Scenario(sensors=("range",), area=20.0, beacons=3, surveyed=True, seed=seed))
+    survey = survey_log(log, log.settings())
+    assert warnings_of(survey) == []
+    assert np.mean([each.range_offset for each in survey.anchors.values()]) == pytest.approx(0.0, abs=0.15)
+
+
+@pytest.mark.slow
+def test_a_long_survey_without_fixes_keeps_its_size():
+    hall = replace(HALL, has_fixes=False, seconds=1200.0)
+    survey = survey_of(hall, hall.heights)
+    found = np.array([survey.anchors[name].position[:2] for name in hall.places])
+    true = np.array([at[:2] for at in hall.places.values()])
+    assert rms(found - found.mean(axis=0)) / rms(true - true.mean(axis=0)) == pytest.approx(1.0, abs=0.007)
+
+
 def test_fixes_without_headings_set_the_frame():
     log = HALL.record()
     positions = (replace(m, theta=None) if isinstance(m, Fix) else m for m in log.measurements)

@@ -16,6 +16,7 @@ from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.estimator.world.fixes.alignment import body_pose
 from dgorl.se2 import Array
 from dgorl.tools.smoothing.survey.model import (
+    HELD,
     Prediction,
     State,
     estimate_noise,
@@ -140,6 +141,10 @@ def _build_border(
     damping = np.where(np.isinf(state.sigma), SURVEY.free_m**-2, 0.0)
     if is_damped:
         damping[state.layout.z] = SURVEY.height_step_m**-2 + _find_height_curvatures(recording, seen)
+    if is_damped and not len(recording.held_poses):
+        # Only fixes show the scale of the ranges. A free one would shrink the site, because that also shrinks the noise
+        # of the path, and the more so the longer the log is. Its prior still counts for the covariance.
+        damping[state.layout.shared[1]] = HELD**-2
     information += np.diag(damping)
     graph = native.build(_build_problem(recording, state, poses, seen))
     border = _core.Border(graph, np.linalg.solve(information, pull), information)

@@ -115,6 +115,17 @@ class Recording:
         return np.array([each.pose for each in self.fixes], np.int64)
 
     @cached_property
+    def held_poses(self) -> Indices:
+        """The first pose of each track that has a fix in most windows of the initial guess."""
+        window = int(SURVEY.window_s * KEYFRAMES_PER_SECOND)
+        held = []
+        for track in self.tracks:
+            own = np.intersect1d(self.fixed_poses, track.poses) - track.poses[0]
+            if 2 * len(np.unique(own // window)) > -(-len(track.poses) // window):
+                held.append(track.poses[0])
+        return np.array(held, np.int64)
+
+    @cached_property
     def stated_positions(self) -> Points:
         """The position (A,) that the user has given to each anchor, or NaN."""
         given = (self.configuration.beacons[name] for name in self.names[: self.anchors])

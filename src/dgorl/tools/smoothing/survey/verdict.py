@@ -5,8 +5,6 @@ from math import hypot
 
 import numpy as np
 
-from dgorl.estimator.optimization.problem import Indices
-from dgorl.estimator.times import KEYFRAMES_PER_SECOND
 from dgorl.findings import Finding, note, warning
 from dgorl.io.text import counted
 from dgorl.se2 import Array
@@ -56,7 +54,7 @@ def check_fit(recording: Recording, seen: Prediction) -> None:
     Ranges through walls bend a path. One that fixes hold cannot bend, so its anchors still serve a later drive, and
     only the ranges that are too short count against it.
     """
-    is_held = np.isin(recording.track_of[seen.ranges.pose], recording.track_of[_find_held_poses(recording)]).any(axis=1)
+    is_held = np.isin(recording.track_of[seen.ranges.pose], recording.track_of[recording.held_poses]).any(axis=1)
     misfits = np.where(is_held, -seen.misfit, np.abs(seen.misfit)) > SURVEY.misfit_m
     unexplained = np.abs(seen.error) > SURVEY.misfit_m
     if misfits.mean() <= SURVEY.max_misfit_share and unexplained.mean() <= SURVEY.max_unexplained_share:
@@ -69,16 +67,6 @@ def check_fit(recording: Recording, seen: Prediction) -> None:
         f"behind walls; drive around {_list(recording.names[anchor] for anchor in worst)} within their sight, "
         f"{remedy}, or measure the anchors with a tape"
     )
-
-
-def _find_held_poses(recording: Recording) -> Indices:
-    """Return the first pose of each track that has a fix in most windows of the initial guess."""
-    window, held = int(SURVEY.window_s * KEYFRAMES_PER_SECOND), []
-    for track in recording.tracks:
-        own = np.intersect1d(recording.fixed_poses, track.poses) - track.poses[0]
-        if 2 * len(np.unique(own // window)) > -(-len(track.poses) // window):
-            held.append(track.poses[0])
-    return np.array(held, np.int64)
 
 
 def check_entries(recording: Recording, state: State) -> None:
