@@ -74,6 +74,19 @@ def test_the_doctor_names_the_mistake_and_writes_the_true_positions(stated, word
 
 
 @pytest.mark.long
+def test_the_doctor_moves_no_anchor_to_make_up_for_roughly_paced_ones():
+    true = {"a1": (0.2, -0.2, 2.4), "a2": (9.4, 0.3, 2.4), "a3": (8.2, 6.6, 2.4), "a4": (-0.3, 6.3, 2.4)}
+    paced = {"a1": (0.0, 0.0, 2.4), "a2": (9.0, 0.0, 2.4), "a3": (8.5, 7.0, 2.4), "a4": (0.0, 6.0, 2.4)}
+
+    def spiral(t):
+        share = 1.0 - 0.6 * sin(0.035 * t) ** 2
+        return 4.5 + 4.0 * share * cos(0.28 * t), 3.2 + 2.8 * share * sin(0.28 * t), 1.2
+
+    (finding,) = check_anchors(log_of(true, spiral, lambda t, number: 0.08, 90), settings(paced))
+    assert (finding.level, finding.settings, "dgorl survey" in finding.advice) == (Level.PROBLEM, {}, True)
+
+
+@pytest.mark.long
 def test_a_swap_in_a_rectangle_is_not_written_because_its_mirror_image_fits_too():
     stated = RECTANGLE | {"a3": RECTANGLE["a4"], "a4": RECTANGLE["a3"]}
     (finding,) = check_anchors(log_of(RECTANGLE, seconds=15), settings(stated))

@@ -35,6 +35,8 @@ from dgorl.sensing.radio import antennas_of
 from dgorl.tools.diagnostics.multilateration import Fit, Mask, Rounds, collect_rounds
 from dgorl.tools.diagnostics.repairs.streams import Link, height_gap, split_into_links
 from dgorl.tools.diagnostics.tag_ranges import check_tag_ranges
+from dgorl.tools.smoothing.survey.result import SurveyError
+from dgorl.tools.smoothing.survey.surveyor import survey_log
 
 AREA = "beacons"
 _UNITS = {0.3048: "feet", 0.0254: "inches", 0.01: "centimeters", 0.001: "millimeters"}
@@ -114,6 +116,9 @@ def check_anchors(log: Log, configuration: Configuration, *, proves: bool = True
         finding, repair = _judge_survey(rounds, configuration)
         if repair is None or _spoils_rounds(repair, rounds):
             finding = _judge_worst_period(rounds, configuration) or finding
+        moved = repair.anchors[0] if repair is not None and repair.mistake is _Mistake.PLACE else None
+        if proves and moved and finding.settings and _survey_disagrees(moved, log, configuration):
+            finding = _doubt_all_anchors(moved)
         changed = _rounds_of(rounds, repair.anchors if repair else ())
         since = float(rounds.stamps[changed].min())
         used = [rounds.tags[k] for k in np.flatnonzero(changed & (rounds.stamps < since + _PROOF_S))]
@@ -165,6 +170,22 @@ def _judge_survey(rounds: Rounds, configuration: Configuration) -> tuple[Finding
         )
         return warning(AREA, what, advice), None
     return ok(AREA, "the ranges of the tags fit the positions of the anchors"), None
+
+
+def _survey_disagrees(name: str, log: Log, configuration: Configuration) -> bool:
+    """Return whether a survey blames no anchor or others too. The repair of one anchor trusts all other entries."""
+    try:
+        anchors = survey_log(log, configuration).anchors
+    except SurveyError:
+        return False
+    return [other for other, each in anchors.items() if each.is_contradicted] != [name]
+
+
+def _doubt_all_anchors(worst: str) -> Finding:
+    what = f"the ranges do not fit the positions of the anchors, and least that of {worst}"
+    return problem(
+        AREA, what, "no single mistake explains all of that, so measure every anchor again, or run `dgorl survey`"
+    )
 
 
 def _spoils_rounds(repair: _Repair, rounds: Rounds) -> bool:
@@ -274,8 +295,7 @@ def _describe(rivals: Sequence[_Repair], rounds: Rounds) -> Finding:
         if best.fit.place_sigma > _LOCATED_ANCHOR_M:
             return problem(AREA, what, "measure its position again, or record a tag that moves around the whole site")
         if np.median(best.fit.costs[_rounds_of(rounds, best.anchors)]) > _CLEAN_COST:
-            what = f"the ranges do not fit the positions of the anchors, and least that of {best.anchors[0]}"
-            return problem(AREA, what, "no single mistake explains all of that, so measure every anchor again")
+            return _doubt_all_anchors(best.anchors[0])
         x, y = (round(value, 1) + 0.0 for value in best.fit.place.tolist())  # Adding zero turns -0.0 into 0.0.
         advice = f"measure its position again; the ranges put it at [{x:.1f}, {y:.1f}]"
         if len(rounds.names) < 4:
