@@ -21,9 +21,10 @@ from dgorl.cli.progress import show_progress
 from dgorl.cli.reading import read
 from dgorl.cli.result_paths import DEFAULT_PARENT, check_outside_logs, default_folder
 from dgorl.cli.session import Session, run_session
-from dgorl.cli.terminal import terminal
+from dgorl.cli.terminal import print_line, terminal
 from dgorl.errors import ConfigurationError
 from dgorl.io.output_files import check_output
+from dgorl.logs.log import Log
 from dgorl.runtime.resources import gc_frozen
 from dgorl.simulation.floors.files import find_floor
 from dgorl.simulation.racks import place_racks
@@ -108,7 +109,7 @@ def main(options: Options) -> None:
         session = replace(session, initial="unknown", title=title, obstacles=racks)
     run_session(session, as_json=options.json)
     if options.log is None:
-        write_simulated(log, log.path, replace(WAREHOUSE, seed=options.seed))
+        _save_log(log, replace(WAREHOUSE, seed=options.seed), as_json=options.json)
 
 
 def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
@@ -139,4 +140,9 @@ def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
         trial=replace(trial, floor=replace(trial.floor, without_radios=without_radios)),
     )
     run_session(session, as_json=options.json)
+    _save_log(log, scenario, as_json=options.json)
+
+
+def _save_log(log: Log, scenario: Scenario, *, as_json: bool) -> None:
     write_simulated(log, log.path, scenario)
+    print_line(terminal(stderr=as_json), f"Simulated log: {log.path}")

@@ -37,7 +37,7 @@ from dgorl.tools.smoothing.survey.surveyor import survey_log
 FRAMES = {
     Frame.FIXES: "The frame is that of the fixes.",
     Frame.ENTRIES: "The frame is that of the positions under `beacons`.",
-    Frame.FIRST_POSE: "The first pose of the first robot defines the frame.",
+    Frame.FIRST_POSE: "The first pose of the first robot defines the frame, and not any `start` or ground truth.",
     Frame.FIRST_ANCHORS: "The x axis leads from the first anchor to the second.",
 }
 HEADER = "Surveyed by `dgorl survey`, for --config or for team.yaml. Use each position only with its range_offset."
@@ -110,7 +110,8 @@ def _describe(finding: Finding) -> str:
 def _tabulate(survey: Survey) -> Table:
     headers = ("x [m]", "y [m]", "z [m]", "σ xy [m]", "σ z [m]", "Offset [m]", "Ranges", "Misfits")
     columns = (Column(header, justify="right", no_wrap=True) for header in headers)
-    table = Table(Column("Anchor", overflow="fold"), *columns, box=box.SIMPLE_HEAD, collapse_padding=True)
+    names = Column("Anchor", overflow="fold")
+    table = Table(names, *columns, box=box.SIMPLE_HEAD, collapse_padding=True, pad_edge=False, show_edge=False)
     for name, each in survey.anchors.items():
         lengths = (*each.position, each.horizontal_sigma, each.height_sigma, each.range_offset)
         cells = (f"{round(length, 2) + 0.0:.2f}" for length in lengths)
