@@ -1,4 +1,4 @@
-"""Programs of 0.13.0 and the data of all releases keep working. ``record.py`` wrote the fixtures."""
+"""Programs of 0.14.0 and the data of all releases keep working. ``record.py`` wrote the fixtures."""
 
 import base64
 import json
@@ -36,7 +36,7 @@ from tests.support.live.bench import Bench
 RELEASES = (
     *("97bbdc4", "1fb5a3d", "30107c1", "bbb09ba", "928b5b6"),
     *("54e75ec", "e2f85ca", "4ab4ca2", "b01f8d2", "8a368fb9", "4affc804", "f47c3ff4", "e544daee"),
-    *("c5b0595e", "a7534859"),
+    *("c5b0595e", "a7534859", "48e85938"),
 )
 PICKLES = sorted(Path(__file__).parent.glob("*/pickles.json"))
 TICKS = sorted(Path(__file__).parent.glob("*/ticks.json"))
