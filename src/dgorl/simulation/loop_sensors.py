@@ -45,10 +45,17 @@ class SimulatedSensors:
         tags = sorted(world.people)
         self._mounts |= {(tag, None): (0.0, 0.0, antennas_of(configuration, tag)[""][2]) for tag in tags}
         self._radios: SimulatedRadios | None = None
+        self._anchors = locate_anchors(configuration)
         if models.radio is not None:
-            anchors = locate_anchors(configuration)
             self._radios = SimulatedRadios(
-                robots, anchors, models.walls, models.radio, scenario.generator("radios"), antennas=antennas, tags=tags
+                robots,
+                self._anchors,
+                models.walls,
+                models.radio,
+                scenario.generator("radios"),
+                antennas=antennas,
+                tags=tags,
+                anchors_only=world.anchors_only,
             )
         self._last_ranges: dict[frozenset[Antenna], float] = {}
         self._waiting: list[tuple[float, Measurement]] = []
@@ -82,7 +89,10 @@ class SimulatedSensors:
         return [fix for name, each in self._fixes.items() if name in poses for fix in each.measure(now, poses[name])]
 
     def _measure_ranges(self, before: float, now: float, truth: Mapping[str, Array]) -> Iterator[Range]:
-        """Yield the ranges of the living robots. These take over the turns of a dead one whose radio answers."""
+        """Yield the ranges of the living robots and of the tags.
+
+        The robots take over the turns of a dead one whose radio answers.
+        """
         if self._radios is None:
             return
         people = self._world.people
@@ -98,10 +108,16 @@ class SimulatedSensors:
                 if m.peer in self._world.starts and m.peer not in dead:
                     yield Range(m.peer, m.robot, now, m.range, m.sigma, None, m.to_antenna, m.from_antenna)
             elif m.peer in people and not people[m.peer].on_helmet:
-                nlos_bias = body_bias(truth[m.peer], places[m.robot, m.from_antenna][:2], self._body_random)
-                yield replace(m, range=m.range + max(float(nlos_bias), 0.0))
+                yield self._add_body_bias(m, truth[m.peer], places[m.robot, m.from_antenna])
+            elif m.robot in people and not people[m.robot].on_helmet:
+                yield self._add_body_bias(m, truth[m.robot], np.array(self._anchors[m.peer]))
             else:
                 yield m
+
+    def _add_body_bias(self, measured: Range, person: Array, antenna: Array) -> Range:
+        """Lengthen a range if the body of a person at a pose (3,) hides the other antenna (3,)."""
+        nlos_bias = body_bias(person, antenna[:2], self._body_random)
+        return replace(measured, range=measured.range + max(float(nlos_bias), 0.0))
 
     def _repeat_stuck(self, ranges: Iterator[Range], now: float) -> Iterator[Range]:
         stuck = {each.robot for each in self._world.find_lasting(StuckRadio, now)}

@@ -18,7 +18,7 @@ from dgorl.simulation.floors.files import read_floor
 from dgorl.simulation.floors.walls import WallKind, Walls
 from dgorl.simulation.odometry import ERRORS
 from dgorl.simulation.people import Person
-from dgorl.simulation.radios import RadioModel
+from dgorl.simulation.radios import RadioModel, expect_anchors, locate_anchors
 from dgorl.simulation.scenario import Scenario
 from dgorl.simulation.troubles import Episode, Outage, PowerLoss, Trouble, Wheels
 
@@ -69,6 +69,8 @@ class World:
     """Whether ranges have only white noise. Otherwise they have the offsets, slow errors and outliers of real ones."""
     perfect: bool = False
     """Whether the controllers get the true poses as their estimates. The estimator then does not run."""
+    anchors_only: bool = False
+    """Whether robots and people measure only the surveyed `beacons`, and never each other, as with tag firmware."""
 
     def __post_init__(self) -> None:
         size_limits.ROBOTS.check(len(self.starts), "starts", "simulate fewer robots")
@@ -94,6 +96,7 @@ class World:
             "walls must be light or heavy": self.walls in get_args(WallKind),
             "ideal_radios must be True or False": isinstance(self.ideal_radios, bool | np.bool_),
             "perfect must be True or False": isinstance(self.perfect, bool | np.bool_),
+            "anchors_only must be True or False": isinstance(self.anchors_only, bool | np.bool_),
             "troubles must be a list of troubles, such as PowerLoss": isinstance(self.troubles, Sequence)
             and all(isinstance(each, Trouble) for each in self.troubles),
         }
@@ -104,6 +107,9 @@ class World:
             if each.robot not in [*self.starts, *([None] if isinstance(each, Outage) else [])]:
                 names = ", ".join(self.starts)
                 raise ConfigurationError(f"troubles: {type(each).__name__} names {each.robot!r}; name one of {names}")
+        if self.anchors_only:
+            remedy = 'give their positions, as in Configuration(beacons={"a1": (0, 0), "a2": (9, 0), "a3": (0, 9)})'
+            expect_anchors(len(locate_anchors(self.configuration)), "anchors_only", remedy)
         expect_members(roles_of(self.configuration), self.starts)
 
     def declare_people(self) -> Configuration:

@@ -70,7 +70,8 @@ class PerfectEstimates:
             pose = se2.between(truth[robot], truth[name])
             velocity = relative_velocity(pose, twists[robot], twists[name])
             peers[name] = self._describe(name, pose, velocity, ages.get(name))
-            fresh[name] = FreshData(((0.0, hypot(*pose[:2])),), twist=twists[name])
+            ranges = () if self._world.anchors_only else ((0.0, hypot(*pose[:2])),)
+            fresh[name] = FreshData(ranges, twist=twists[name])
         own = TeamPose(self._frame, se2.between(self._origin, truth[robot]), _COVARIANCE, _COVARIANCE, 0)
         estimate = build_estimate(
             Estimate,

@@ -5,12 +5,13 @@ Their errors have the model of ``links``, which needs the whole paths, and rare 
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import combinations
+from itertools import combinations, product
 from math import exp, inf, sqrt
 
 import numpy as np
 
 from dgorl.configuration import Configuration
+from dgorl.errors import ConfigurationError
 from dgorl.measurements import Range
 from dgorl.se2 import Array
 from dgorl.sensing.radio import antennas_of
@@ -59,10 +60,17 @@ def locate_anchors(configuration: Configuration) -> dict[str, tuple[float, float
     return {name: (at[0], at[1], antennas_of(configuration, name)[""][2]) for name, at in surveyed.items()}
 
 
+def expect_anchors(count: int, option: str, remedy: str) -> None:
+    """Raise ConfigurationError if radios that measure only anchors have none. ``option`` has chosen these radios."""
+    if not count:
+        raise ConfigurationError(f"{option} leaves no range at all, because there is no surveyed anchor; {remedy}")
+
+
 class SimulatedRadios:
     """A radio on each robot and tag, and at the world position (x, y, z) of each anchor. ``walls`` obstruct the links.
 
     A robot with several antennas is listed once for each, and ``antennas`` then names them. They share its bias.
+    Robots measure all other radios. With ``anchors_only``, robots and tags measure the anchors, and nothing else.
     """
 
     def __init__(
@@ -75,6 +83,7 @@ class SimulatedRadios:
         *,
         antennas: Sequence[str | None] = (),
         tags: Sequence[str] = (),
+        anchors_only: bool = False,
     ) -> None:
         self._names = names = [*robots, *tags, *anchors]
         self._antennas = dict(enumerate(antennas))
@@ -84,7 +93,12 @@ class SimulatedRadios:
         self._random = random
         (self._outlier_random,) = random.spawn(1)
         pairs = [(a, b) for a, b in combinations(range(len(names)), 2) if a < len(robots) and names[a] != names[b]]
+        first_anchor = len(robots) + len(tags)
+        if anchors_only:
+            pairs += product(range(len(robots), first_anchor), range(first_anchor, len(names)))
         self._links = np.array(pairs, int).reshape(-1, 2)
+        # The other links still draw their errors, so a team without tags has the same ranges to anchors either way.
+        self._is_measured = self._links[:, 1] >= (first_anchor if anchors_only else 0)
         self._is_one_way = self._links[:, 1] >= len(robots)
         biases = {name: random.normal(0.0, model.bias) for name in dict.fromkeys(names)}
         self._biases = np.array([biases[name] for name in names])[self._links].sum(axis=1)
@@ -108,7 +122,7 @@ class SimulatedRadios:
         sources, targets = self._links.T
         separations = radios[sources] - radios[targets]
         distances = np.linalg.norm(separations, axis=1)
-        heard = np.flatnonzero(distances <= self._model.reach)
+        heard = np.flatnonzero(self._is_measured & (distances <= self._model.reach))
         if self._walls is not None and len(heard):
             ends = radios[self._links[heard], :2]
             behind = self._walls.obstruct(ends[:, 0], ends[:, 1])

@@ -45,6 +45,9 @@ def run_live(loop: ClosedLoop, make_controller: Callable[[], Controller], second
         raise ConfigurationError("live agents on one computer have no outage; rehearse that with ClosedLoop.run")
     if loop.perfect:
         raise ConfigurationError("live agents give no perfect estimates; rehearse that with ClosedLoop.run")
+    if loop.anchors_only and loop.people:
+        problem = "with anchors_only, no robot's agent gets the ranges of people"
+        raise ConfigurationError(f"{problem}; leave the people out, or rehearse that with ClosedLoop.run")
     rehearsal = Rehearsal(loop)
     names = sorted(loop.starts)
     with ExitStack() as stack:
