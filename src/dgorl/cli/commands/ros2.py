@@ -314,7 +314,7 @@ def _run_agent(options: Options, settings: BridgeSettings, node: Node, *, subscr
 
     clock = _wait_for_clock(node) if options.use_sim_time else None
     if clock is not None:
-        settings = replace(settings, now=clock.now, resolution=clock.resolution)
+        settings = replace(settings, now=clock.now, resolution=clock.resolution, ros_time=clock.ros_time)
 
     def connect(send_line: Callable[[bytes], None]) -> Bridge:
         return Bridge(settings, node, send_line, subscribe_early=subscribe_early)

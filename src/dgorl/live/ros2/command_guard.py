@@ -56,6 +56,8 @@ class CommandGuard:
         self._is_closed = False
         self._lock = threading.Lock()
         self._topics = CommandTopics(settings, own, node, self._take_command)
+        self._stamp = self._topics.output.date()
+        """The timestamp of the wanted command, as the base gets it."""
         node.advertise(prefix + "guard", REASON)
         node.advertise(prefix + "progress", REASON)
         self._goals = GoalTopic(settings, node, prefix + "goal", self._take_goal)
@@ -136,12 +138,14 @@ class CommandGuard:
 
     def _take_command(self, command: Command) -> None:
         age = max(self._now() - command.stamp, 0.0)
+        stamp = self._topics.output.date(command.stamp)
         refusal = _find_refusal(command, age)
         with self._lock:
             if refusal is not None and self._refusal is None:
                 log.warning("a command stops the robot", extra={"fields": {"why": refusal.reason}})
             self._refusal = refusal
             self._wanted = command
+            self._stamp = stamp
             self._goal = None
             self._expires_at = -inf if refusal else time.monotonic() + COMMAND_TIMEOUT_S - age
         self._check_at_once()
@@ -185,7 +189,7 @@ class CommandGuard:
 
     def _publish(self, velocity: Velocity, why: Intervention | None) -> None:
         """Publish a motion with the timestamp of its command, or a stop with the present one."""
-        stamp = self._now() if self._wanted is None or velocity == _STOP else self._wanted.stamp
+        stamp = self._topics.output.date() if self._wanted is None or velocity == _STOP else self._stamp
         self._topics.publish(velocity, stamp)
         self._node.publish(self._prefix + "guard", {"data": "" if why is None else f"{why.cause}: {why.reason}"})
         self._node.publish(self._prefix + "progress", {"data": "" if self._goal is None else str(self._guard.progress)})

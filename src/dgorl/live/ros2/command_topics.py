@@ -9,8 +9,8 @@ from dgorl.live.ros2 import messages
 from dgorl.live.ros2.decoding import MessageTypes, UndecodableMessage, decode
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings, GuardSettings, ros_name
+from dgorl.live.ros2.velocity_topic import TWIST, CommandStamp, VelocityTopic
 
-TWIST = "geometry_msgs/msg/Twist"
 COMMAND_TYPES = (TWIST, messages.VELOCITY)
 BODY_FRAMES = ("base_link", "base_footprint")
 """By REP 105 and REP 120, these frames have the axes of the robot's body."""
@@ -50,17 +50,16 @@ class CommandTopics:
         self._node = node
         self._take = take
         self._layouts = {kind: MessageTypes().layouts(kind)[0] for kind in COMMAND_TYPES}
-        self._frame = settings.frames.base_of(settings.robot)
+        self.output = VelocityTopic(settings, node, own.output, settings.frames.base_of(settings.robot))
         self._own_frames = find_own_frames(settings)
         self._input_type: str | None = None
-        self._output_type: str | None = None
         self._unusable_type: str | None = None
 
     def assume_types(self) -> None:
         """Open the topics before their other ends are known, which a discovery server reveals only afterward."""
         self._subscribe(messages.VELOCITY if self._own.is_stamped else TWIST)
         if self._own.is_stamped:
-            self._advertise(messages.VELOCITY)
+            self.output.advertise(messages.VELOCITY)
 
     def find_types(self) -> tuple[str | None, list[str]]:
         """Return the type that the controller publishes, and those to which the base subscribes. This may overlap."""
@@ -77,28 +76,20 @@ class CommandTopics:
 
     def follow_base(self, kinds: list[str]) -> None:
         """Advertise the base's type. While a subscriber has the present one, that stays."""
-        if kinds and self._output_type not in kinds:
-            self._advertise(self._input_type if self._input_type in kinds else kinds[0])
+        if kinds and self.output.kind not in kinds:
+            self.output.advertise(self._input_type if self._input_type in kinds else kinds[0])
 
-    def publish(self, velocity: Velocity, stamp: float) -> None:
+    def publish(self, velocity: Velocity, stamp: CommandStamp) -> None:
         """Send a command to the base. While that is unknown, it is taken to have the controller's type."""
-        if self._output_type is None:
-            self._advertise(self._input_type or TWIST)
+        if self.output.kind is None:
+            self.output.advertise(self._input_type or TWIST)
         linear = {"x": velocity.vx, "y": velocity.vy, "z": velocity.vz}
-        message: messages.Message = {"linear": linear, "angular": {"z": velocity.omega}}
-        if self._output_type != TWIST:
-            message = {"header": messages.header(stamp, self._frame), "twist": message}
-        self._node.publish(self._own.output, message)
+        self.output.publish({"linear": linear, "angular": {"z": velocity.omega}}, stamp)
 
     def _subscribe(self, kind: str) -> None:
         if kind != self._input_type:
             self._input_type = kind
             self._node.subscribe(self._own.input, kind, partial(self._receive, kind), False)
-
-    def _advertise(self, kind: str) -> None:
-        self._node.advertise(self._own.output, kind)
-        self._node.stop_at_end(self._own.output)
-        self._output_type = kind
 
     def _receive(self, kind: str, raw: bytes) -> None:
         try:

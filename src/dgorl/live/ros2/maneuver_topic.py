@@ -6,6 +6,7 @@ from dgorl.estimate import Maneuver
 from dgorl.live.ros2 import messages
 from dgorl.live.ros2.middleware import Node
 from dgorl.live.ros2.settings import BridgeSettings
+from dgorl.live.ros2.velocity_topic import CommandStamp, VelocityTopic
 
 
 class ManeuverTopic:
@@ -15,14 +16,12 @@ class ManeuverTopic:
     """
 
     def __init__(self, settings: BridgeSettings, node: Node, topic: str, frame: str) -> None:
-        self._now = settings.now
-        self._node = node
-        self._topic = topic
-        self._frame = frame
-        self._ends_at: float | None = None
+        self._topic = VelocityTopic(settings, node, topic, frame)
+        self._stamp: CommandStamp | None = None
+        """The timestamp of the maneuver that the robot drives."""
+        self._duration_s = 0.0
         self._lock = threading.Lock()
-        node.advertise(topic, messages.VELOCITY)
-        node.stop_at_end(topic)
+        self._topic.advertise(messages.VELOCITY)
 
     def publish(self, stamp: float, move: Maneuver | None) -> None:
         """Publish the maneuver of an estimate at ``stamp`` seconds. Without one, end the last."""
@@ -30,19 +29,17 @@ class ManeuverTopic:
             if move is None:
                 self._stop()
             else:
-                self._send(stamp, move)
-                self._ends_at = stamp + move.duration
+                self._stamp = self._topic.date(stamp)
+                self._duration_s = move.duration
+                self._topic.publish(messages.maneuver(move), self._stamp)
 
     def end_if_expired(self) -> None:
         """End a maneuver that no estimate has renewed, as after the loss of the agent."""
         with self._lock:
-            if self._ends_at is not None and self._now() >= self._ends_at:
+            if self._stamp is not None and self._stamp.measure_age() >= self._duration_s:
                 self._stop()
 
     def _stop(self) -> None:
-        if self._ends_at is not None:
-            self._send(self._now(), Maneuver(0.0, 0.0, 0.0))
-            self._ends_at = None
-
-    def _send(self, stamp: float, move: Maneuver) -> None:
-        self._node.publish(self._topic, messages.maneuver(messages.header(stamp, self._frame), move))
+        if self._stamp is not None:
+            self._topic.publish(messages.maneuver(Maneuver(0.0, 0.0, 0.0)), self._topic.date())
+            self._stamp = None

@@ -170,9 +170,9 @@ def peer_velocity(stamped: Message, peer: PeerEstimate) -> Message | None:
     return {"header": stamped, "twist": _twist(peer.velocity)}
 
 
-def maneuver(stamped: Message, move: Maneuver) -> Message:
-    """Return the motion that the estimator recommends as a geometry_msgs/TwistStamped with the header ``stamped``."""
-    return {"header": stamped, "twist": {"linear": {"x": float(move.v)}, "angular": {"z": float(move.omega)}}}
+def maneuver(move: Maneuver) -> Message:
+    """Return the motion that the estimator recommends as a geometry_msgs/Twist."""
+    return {"linear": {"x": float(move.v)}, "angular": {"z": float(move.omega)}}
 
 
 def status(

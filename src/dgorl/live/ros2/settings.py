@@ -109,6 +109,8 @@ class BridgeSettings:
     speed_limit_file: Path | None = None
     """Where the speed limits are kept across a restart."""
     guard: GuardSettings | None = None
+    ros_time: Callable[[], float] | None = None
+    """The clock by which the base judges the age of a command, in seconds, if it can be behind ``now``."""
 
     @property
     def transform_tolerance(self) -> float:

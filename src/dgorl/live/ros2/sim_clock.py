@@ -20,6 +20,7 @@ class SimClock:
 
     def __init__(self, node: Node) -> None:
         self._now = self._step = 0.0
+        self._ros_time = 0.0
         self._has_time = threading.Event()
         self._has_warned = False
         node.subscribe(TOPIC, TYPE, self._receive, False)
@@ -31,6 +32,10 @@ class SimClock:
     def now(self) -> float:
         """Return the simulated time in seconds."""
         return self._now
+
+    def ros_time(self) -> float:
+        """Return the time of the last message in seconds. As for other nodes, it goes back after a restart."""
+        return self._ros_time
 
     def resolution(self) -> float:
         """Return the clock's latest step in seconds. The simulator's messages may be that far ahead of the clock."""
@@ -45,6 +50,7 @@ class SimClock:
             return
         seconds, nanoseconds = struct.unpack_from("<iI" if raw[1] else ">iI", raw, 4)
         now = seconds + nanoseconds * 1e-9
+        self._ros_time = now
         if now < self._now - RESTART_THRESHOLD_S and not self._has_warned:
             self._has_warned = True
             log.error("the simulation's clock went backward; restart dgorl ros2 to follow the new simulation")

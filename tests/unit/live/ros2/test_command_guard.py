@@ -115,7 +115,7 @@ def test_a_failure_of_the_guard_is_a_stop(guarded, monkeypatch) -> None:
     [
         (99.75, "r1/base_link", 99.75, ""),
         (0.0, "", 100.0, ""),
-        (130.0, "base_footprint", 130.0, ""),
+        (130.0, "base_footprint", 100.0, ""),
         (99.25, "base_link", None, "0.8 s old"),
         (100.0, "odom", None, "in the frame odom"),
         (100.0, "r2/base_link", None, "in the frame r2/base_link"),
