@@ -153,3 +153,13 @@ def test_a_drone_whose_height_is_the_z_of_its_odometry_gets_slant_ranges():
     Path("drones.yaml").write_text("heights_from_odometry: true")
     ranges = [m.range for m in add("--config", "drones.yaml").measurements if isinstance(m, Range)]
     assert np.median(ranges) == pytest.approx(5.0, abs=0.5)
+
+
+def test_radios_that_measure_only_anchors_need_anchors_and_measure_no_robot() -> None:
+    with pytest.raises(DgorlError, match=r"no range at all.*add --anchors"):
+        add("--anchors-only")
+    with pytest.raises(DgorlError, match="no robot is ever within 60 m of an anchor"):
+        add("--anchors-only", "--anchors", "900,900")
+    log = add("--anchors-only", "--anchors", "1,1 15,5")
+    links = {(m.robot, m.peer) for m in log.measurements if isinstance(m, Range)}
+    assert links == {(robot, anchor) for robot in TEAM.names for anchor in ("a1", "a2")}

@@ -11,6 +11,7 @@ from dgorl.configuration import Configuration, MeasuredOdometry
 from dgorl.errors import ConfigurationError
 from dgorl.io import size_limits
 from dgorl.simulation.floors.walls import WallKind
+from dgorl.simulation.radios import expect_anchors
 from dgorl.simulation.scenario import Anchors, Docks, Positions, Scenario
 
 FLOOR_TEAM = Scenario(
@@ -51,6 +52,8 @@ class BuildingOptions:
     """The kind of odometry, which sets its errors. Each robot also has a gyro."""
     anchor_height: Annotated[float, arg(metavar="METERS")] = Scenario.anchor_height
     """How far the anchors hang above the robots' antennas."""
+    anchors_only: bool = False
+    """Let the radios measure only anchors, and never each other, as with tag firmware."""
     docks: Docks = ()
     """The docks in which r1, r2 and so on start and get their first pose, as X,Y or X,Y,YAW. Others are random.
 
@@ -89,6 +92,8 @@ class BuildingOptions:
             steps=round(steps),
             seed=seed,
         )
+        if self.anchors_only:
+            expect_anchors(scenario.anchor_count, "--anchors-only", "add --anchors, as in `--anchors 8`")
         _check_result_size(scenario)
         return scenario
 

@@ -18,7 +18,7 @@ from dgorl.se2 import Array
 from dgorl.sensing.height_offsets import configured_offset
 from dgorl.sensing.radio import antennas_of
 from dgorl.simulation.floors.walls import WallKind, Walls
-from dgorl.simulation.radios import RadioModel, SimulatedRadios, locate_anchors
+from dgorl.simulation.radios import RadioModel, SimulatedRadios, expect_anchors, locate_anchors
 
 RATES_HZ = (0.1, 100.0)
 LONGEST_GAP_S = 1.0
@@ -33,12 +33,16 @@ def check_radio_options(rate: float, seed: int) -> None:
         raise ConfigurationError(f"--seed must be 0 or more, got {seed}")
 
 
-def equip_team(robots: Sequence[str], configuration: Configuration, walls: WallKind, seed: int) -> SimulatedRadios:
+def equip_team(
+    robots: Sequence[str], configuration: Configuration, walls: WallKind, seed: int, *, anchors_only: bool = False
+) -> SimulatedRadios:
     """Return radios for some robots and for the surveyed beacons of their settings, among the site map's walls."""
     random = np.random.default_rng([seed, *b"radios"])
     site_map = site_map_of(configuration)
     obstacles = None if site_map is None else Walls(site_map, walls, random)
-    return SimulatedRadios(robots, locate_anchors(configuration), obstacles, RadioModel(), random)
+    return SimulatedRadios(
+        robots, locate_anchors(configuration), obstacles, RadioModel(), random, anchors_only=anchors_only
+    )
 
 
 def locate_antenna(configuration: Configuration, robot: str, truth: Array, stamps: Array) -> Array:
@@ -62,25 +66,36 @@ def add_radios(
     walls: WallKind,
     seed: int,
     watch: Callable[[Sequence[float]], Iterable[float]] = iter,
+    *,
+    anchors_only: bool = False,
 ) -> Log:
     """Return the log with ``rate`` ranges per second on each link. The log's settings give the anchors and the map.
 
-    ``watch`` may show the progress through the timestamps. Raises LogError or SizeLimitError.
+    ``watch`` may show the progress through the timestamps. Raises ConfigurationError, LogError or SizeLimitError.
     """
     configuration = log.settings()
     robots = list_equipped(log)
     surveyed = {name: at for name, at in configuration.beacons.items() if at is not None}
+    if anchors_only:
+        expect_anchors(len(surveyed), "--anchors-only", 'add --anchors, as in `--anchors "0,0 9,0 0,9"`')
     if len(robots) + len(surveyed) < 2:
         raise LogError(log.path, None, f"only {robots[0]} has ground truth, so it has no link; add --anchors")
-    stamps = _schedule(log, robots, rate, len(robots) * (len(robots) - 1) // 2 + len(robots) * len(surveyed))
+    pairs = 0 if anchors_only else len(robots) * (len(robots) - 1) // 2
+    stamps = _schedule(log, robots, rate, pairs + len(robots) * len(surveyed))
     antennas = np.stack([locate_antenna(configuration, name, log.truth[name], stamps) for name in robots], axis=1)
     for number, name in enumerate(robots):
         antennas[:, number, 2] += _find_heights(log, configuration, name, stamps)
-    radios = equip_team(robots, configuration, walls, seed)
+    radios = equip_team(robots, configuration, walls, seed, anchors_only=anchors_only)
     steps = zip(watch(stamps.tolist()), antennas, strict=True)
     ranges = [each for stamp, positions in steps for each in radios.measure(stamp, positions)]
     if not ranges:
-        cause = f"no two radios are ever within {RadioModel.reach:g} m at the same time, or the walls block all links"
+        reach = f"within {RadioModel.reach:g} m"
+        apart = (
+            f"no robot is ever {reach} of an anchor"
+            if anchors_only
+            else f"no two radios are ever {reach} at the same time"
+        )
+        cause = f"{apart}, or the walls block all links"
         raise LogError(log.path, None, f"{cause}; check that the ground truth has one frame and one clock")
     return replace(
         log,

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from scipy.spatial.distance import cdist, pdist
 
-from dgorl import DgorlError, Scenario
+from dgorl import DgorlError, Range, Scenario
 from dgorl.cli.anchor_file import format_anchors, parse_anchor_names
 from dgorl.cli.commands import demo, plan, radios
 from dgorl.cli.commands import simulate as simulate_command
@@ -126,6 +126,7 @@ def test_malformed_positions_are_refused(text: str) -> None:
         ("--docks 3,2,1;5,2,-45", "radians"),
         ("--speed 5", "--speed must be from"),
         ("--anchor-height 2", "no effect without anchors"),
+        ("--anchors-only", "no range at all.*add --anchors"),
         ("--minutes 1e308", "simulate fewer minutes"),
         ("--robots 165 --minutes 0.2", "result tables"),
         ("--robots 100 --anchors 151 --minutes 0.2", "result tables"),
@@ -248,3 +249,29 @@ def test_a_plan_compares_five_setups_and_writes_the_anchors(
         assert "<script>hall" in page.locator("#title").inner_text()
         assert page.locator("#setups th").all_inner_texts() == ["", *setups]
         assert page.locator("#passages").count() == is_narrow
+
+
+@pytest.mark.long
+def test_the_demo_simulates_radios_that_measure_only_anchors(dgorl: Dgorl, tmp_path: Path) -> None:
+    team = ["--floor", "office", "--robots", "2", "--minutes", "0.1", "--anchors", "1,1 29,17 1,17", "--anchors-only"]
+    done = dgorl("demo", *team, "--no-report", "--json", "--out", tmp_path)
+    assert done.returncode == 0, done.stderr
+    floor = json.loads(done.stdout)["floor"]
+    assert [each["driving"]["anchors_only"] for each in (floor, floor["without_radios"])] == [True, False]
+    peers = {m.peer for m in formats.read(tmp_path / "log").measurements if isinstance(m, Range)}
+    assert peers
+    assert peers <= {"a1", "a2", "a3"}
+
+
+@pytest.mark.long
+def test_a_plan_says_that_its_radios_measure_only_anchors(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write_map(map_of(), tmp_path)
+    team = ["--docks", "9,5,0 8,5,0", "--goals", "13,5", "--minutes", "0.1", "--rounds", "1", "--anchors-only"]
+    out = tmp_path / "out"
+    plan.main(
+        parse(plan.Options, "plan", "", ["--floor", str(tmp_path / MAP_FILE), *team, "-o", str(out), "--no-report"])
+    )
+    summary = json.loads((out / "plan.json").read_text())
+    assert [each["driving"]["setup"] for each in summary["setups"]][:2] == ["no radios", "4 anchors"]
+    assert summary["anchors_only"]
+    assert "The radios measure only anchors" in capsys.readouterr().out

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from dgorl import Scenario
+from dgorl import Range, Scenario
 from dgorl.occupancy.files import MAP_FILE, write_map
 from dgorl.occupancy.grid import OCCUPIED, OccupancyMap
 from dgorl.simulation.floors.driver import Contact
@@ -149,3 +149,22 @@ def test_contacts_at_one_door_are_one_place():
 def test_the_last_line_says_when_common_boards_serve_too_few_anchors(recommended, is_warned):
     *_, last = describe_plan(plan_of(None, None, None, recommended=recommended))
     assert ("MaUWB" in last) == is_warned
+
+
+@pytest.mark.long
+def test_radios_that_measure_only_anchors_are_never_told_to_buy_a_lidar(tmp_path, monkeypatch):
+    def assess_team(team, _):
+        peers = {m.peer for m in team.advance(1.0) if isinstance(m, Range)}
+        assert peers == team.floor.anchors.keys()
+        driving = replace(team.score(team.to_log().truth), driven_m=100.0, restricted_shares=[0.0])
+        return replace(assess_floor(record({"r1": 0.0}, 0.05), SITE, ()), driving=driving)
+
+    monkeypatch.setattr(plans, "assess_team", assess_team)
+    plan = compare_setups(*floor_in_room(tmp_path, 7), 3, anchors_only=True)
+    summary = plan.summarize()
+    setups = [(each["driving"]["setup"], each["driving"]["anchors_only"]) for each in summary["setups"]]
+    assert setups == [("no radios", False), ("4 anchors", True), ("8 anchors", True)]
+    assert (summary["recommended_anchors"], summary["anchors_only"]) == (4, True)
+    first, *_, last = describe_plan(plan)
+    assert "only anchors" in first
+    assert last == "Recommendation: buy 4 anchors."

@@ -121,7 +121,7 @@ def _try_floor(scenario: Scenario, out: Path, options: Options) -> None:
     planned = planned_files(scenario.names, members, with_report=not options.no_report, has_map=True)
     check_output(out, RESULTS, planned=planned)
     with gc_frozen(), show_progress("driving", 2 * count_updates(scenario), errors) as advance:
-        trial = run_trial(FloorRehearsal(scenario, floor), advance)
+        trial = run_trial(FloorRehearsal(scenario, floor, anchors_only=options.building.anchors_only), advance)
         without_radios = assess_team(FloorRehearsal(scenario, floor, have_radios=False), advance)
     assert trial.floor.driving is not None
     log = replace(trial.log, path=out / "log")

@@ -2,6 +2,7 @@
 
 Examples:
   dgorl plan --floor office --walls heavy
+  dgorl plan --floor office --anchors-only
   dgorl plan --floor hall.yaml --robot-radius 0.3 --goals "3,2 25,16 12,9" --anchor-height 2
 """
 
@@ -82,7 +83,7 @@ def main(options: Options) -> None:
 
     with output_folder(options.out, "plan", planned=planned) as folder:
         with gc_frozen():
-            plan = compare_setups(scenario, floor, options.rounds, watch)
+            plan = compare_setups(scenario, floor, options.rounds, watch, anchors_only=building.anchors_only)
         summary = plan.summarize()
         (folder / PLAN_FILE).write_text(json.dumps(summary, indent=2) + "\n", encoding="utf-8")
         (folder / ANCHORS_FILE).write_text(format_anchors(plan.anchors, plan.chosen_anchors), encoding="utf-8")

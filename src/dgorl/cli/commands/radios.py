@@ -70,6 +70,8 @@ class Options:
     """Print the summary as one JSON object."""
     config: File = None
     """YAML file of settings with which to read the log, such as `heights_from_odometry` for drones."""
+    anchors_only: bool = False
+    """Let the radios measure only anchors, and never each other, as with tag firmware."""
 
 
 def main(options: Options) -> None:
@@ -90,6 +92,7 @@ def main(options: Options) -> None:
         options.walls,
         options.seed,
         lambda stamps: with_progress(stamps, len(stamps), errors, "simulating"),
+        anchors_only=options.anchors_only,
     )
     write(prepare_for_format(log, TARGETS["dgorl"]), options.out, TARGETS["dgorl"])
     ranges = [m for m in log.measurements if isinstance(m, Range)]
@@ -97,7 +100,8 @@ def main(options: Options) -> None:
     unreached = _find_unreached(log, equipped, ranges)
     for name, what in unreached.items():
         remedy = "Check that its position is in meters, and in the frame of the ground truth."
-        print_line(errors, f"Warning: {what} {name} is never within reach of another radio. {remedy}")
+        other = "an anchor" if options.anchors_only and name in equipped else "another radio"
+        print_line(errors, f"Warning: {what} {name} is never within reach of {other}. {remedy}")
     if options.json:
         print(
             json_line({"log": str(options.out), "robots": equipped, "ranges": count, "out_of_reach": list(unreached)})

@@ -51,6 +51,8 @@ class Options:
     """As for `dgorl ros2`."""
     ros_python: Annotated[Optional[str], arg(metavar="FILE", help_behavior_hint="")] = None  # noqa: UP045
     """As for `dgorl ros2`."""
+    anchors_only: bool = False
+    """Let the radios measure only anchors, and never each other, as with tag firmware."""
 
 
 def main(options: Options) -> None:
@@ -61,11 +63,15 @@ def main(options: Options) -> None:
     from dgorl.live.team_file import TeamFile
     from dgorl.logs.bags.map_file import read_map
     from dgorl.simulation.added_radios import check_radio_options
+    from dgorl.simulation.radios import expect_anchors, locate_anchors
 
     check_radio_options(options.rate, options.seed)
     team = TeamFile.read(options.team)
     if team.configuration.site_map is None and options.walls != Options.walls:
         raise ConfigurationError(f"{options.team}: --walls has no effect without `site_map`. Add it to this file.")
+    if options.anchors_only:
+        remedy = f"give their positions under `beacons` in {options.team}"
+        expect_anchors(len(locate_anchors(team.configuration)), "--anchors-only", remedy)
     bag_map = read_map(options.map)
     members = [*team.robots, *team.configuration.tags]
     for name in find_truth(bag_map):  # Mistakes in the files are reported before the node joins a network.
@@ -77,7 +83,14 @@ def main(options: Options) -> None:
         try:
             now = SimClock(node).now if options.use_sim_time else time.time
             radios = RadioNode(
-                node, bag_map, team.configuration, rate=options.rate, walls=options.walls, seed=options.seed, now=now
+                node,
+                bag_map,
+                team.configuration,
+                rate=options.rate,
+                walls=options.walls,
+                seed=options.seed,
+                now=now,
+                anchors_only=options.anchors_only,
             )
             print(f"Simulating the radios of {counted(len(radios.sources), 'robot')}.", flush=True)
             _publish_until_stopped(radios)

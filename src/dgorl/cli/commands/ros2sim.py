@@ -7,6 +7,7 @@ The leader r1 drives a slalom and its maneuvers until it receives a command.
 Examples:
   dgorl ros2sim --out sim
   dgorl ros2sim --out sim --domains 11 12 13
+  dgorl ros2sim --out sim --anchors 4 --anchors-only
 """
 
 import time
@@ -21,7 +22,7 @@ import yaml
 from tyro.conf import arg
 
 from dgorl.cli.commands.ros2 import ros_domain
-from dgorl.configuration import Motion
+from dgorl.configuration import Configuration, Motion
 from dgorl.errors import ConfigurationError, DgorlError
 from dgorl.io.output_files import output_folder
 from dgorl.io.text import printable
@@ -29,6 +30,8 @@ from dgorl.runtime.resources import StopSignals
 from dgorl.se2 import Array
 
 MOST_ROBOTS = 8
+ANCHOR_COUNTS = (3, 16)
+"""The least and the most anchors. Fewer would lie on one line, which leaves a flip ambiguity."""
 REPORT_INTERVAL_S = 5.0
 
 
@@ -56,17 +59,25 @@ class Options:
     """As for `dgorl ros2`."""
     ros_python: Annotated[Optional[str], arg(metavar="FILE", help_behavior_hint="")] = None  # noqa: UP045
     """As for `dgorl ros2`."""
+    anchors: Annotated[int, arg(metavar="N")] = 0
+    """Number of surveyed anchors, which stand in a circle around the leader's course."""
+    anchors_only: bool = False
+    """Let the radios measure only anchors, and never each other, as with tag firmware."""
 
 
 def main(options: Options) -> None:
     """Run the simulation until SIGTERM or SIGINT. Raises DgorlError for invalid options, or if ROS 2 fails."""
     from dgorl.live.ros2.middleware import NodeSettings, check_domain, open_node  # Importing late keeps --help fast.
     from dgorl.live.ros2.simulated_amcl import SimulatedAmcl
-    from dgorl.live.ros2.simulated_team import LEADER, SimulatedTeam, starts_of, team_file, topic_map
+    from dgorl.live.ros2.simulated_team import LEADER, SimulatedTeam, place_anchors, starts_of, team_file, topic_map
     from dgorl.simulation.closed_loop import ClosedLoop
+    from dgorl.simulation.radios import expect_anchors
 
     _check(options)
-    loop = ClosedLoop(starts_of(options.robots), seed=options.seed)
+    if options.anchors_only:
+        expect_anchors(options.anchors, "--anchors-only", "add --anchors, as in `--anchors 4`")
+    site = Configuration(beacons=place_anchors(options.anchors)) if options.anchors else Configuration()
+    loop = ClosedLoop(starts_of(options.robots), site, options.seed, anchors_only=options.anchors_only)
     amcl = SimulatedAmcl(loop.seed, is_lost=options.amcl_lost) if options.amcl or options.amcl_lost else None
     domains = options.domains or (ros_domain(None),)
     for domain in domains:
@@ -110,6 +121,9 @@ def _check(options: Options) -> None:
         raise ConfigurationError(f"--robots must be from 2 to {MOST_ROBOTS}, got {robots}")
     if (count := len(options.domains)) not in (0, 1, robots):
         raise ConfigurationError(f"--domains needs one domain, or one for each of the {robots} robots, got {count}")
+    least, most = ANCHOR_COUNTS
+    if options.anchors and not least <= options.anchors <= most:
+        raise ConfigurationError(f"--anchors must be 0, or from {least} to {most}, got {options.anchors}")
     if not 0 <= speed <= fastest:
         raise ConfigurationError(f"--leader-speed must be from 0 to {fastest:g} m/s, got {speed:g}")
     if not 1024 <= options.port <= 2**16 - robots:

@@ -46,6 +46,7 @@ class RadioNode:
         walls: WallKind,
         seed: int,
         now: Callable[[], float],
+        anchors_only: bool = False,
     ) -> None:
         self._node = node
         self._bag_map = bag_map
@@ -53,9 +54,10 @@ class RadioNode:
         self._rate = rate
         self._now = now
         self.sources = find_truth(bag_map)
-        self._radios = equip_team(list(self.sources), configuration, walls, seed)
+        self._radios = equip_team(list(self.sources), configuration, walls, seed, anchors_only=anchors_only)
         anchors = [name for name, at in configuration.beacons.items() if at is not None]
-        self._topics = name_topics(bag_map, list(self.sources), anchors)
+        topics = name_topics(bag_map, list(self.sources), anchors)
+        self._topics = {link: topic for link, topic in topics.items() if link[1] in anchors or not anchors_only}
         self._types = MessageTypes()
         self._subscribed: set[str] = set()
         self._lock = threading.Lock()

@@ -20,6 +20,7 @@ from dgorl.logs.bags.mapping import MAP_FRAME
 from dgorl.measurements import WORLD, Displacement, Movement, Range
 from dgorl.se2 import Array
 from dgorl.simulation.closed_loop import ClosedLoop
+from dgorl.simulation.radios import locate_anchors
 from dgorl.simulation.rehearsal import Rehearsal
 
 RANGE, TWIST, TRUTH = "sensor_msgs/msg/Range", "geometry_msgs/msg/Twist", "geometry_msgs/msg/PoseStamped"
@@ -32,6 +33,8 @@ MANEUVER_TIMEOUT_S = 0.8
 """The leader drives a maneuver for this long, unless the next update renews it."""
 SLALOM_LENGTH_M, SLALOM_CURVATURE, COURSE_RADIUS_M = 5.0, 1.0, 10.0
 """The leader drives a slalom along a wide circle, so that it never turns back into its followers."""
+ANCHOR_RADIUS_M = 14.0
+"""The anchors stand on a circle around the leader's course."""
 STEERING_GAIN_PER_S, OFF_COURSE_RAD = 1.0, 1.0
 """After a maneuver, the leader steers back to its course. It turns on the spot while it is farther off than this."""
 FARTHEST_RANGE_M = 1000.0
@@ -44,11 +47,22 @@ def starts_of(robots: int) -> dict[str, tuple[float, float, float]]:
     return {f"r{k + 1}": (-1.5 * k, 2.0 * (-1) ** k if k else 0.0, 2.0 * k) for k in range(robots)}
 
 
+def place_anchors(count: int) -> dict[str, tuple[float, float]]:
+    """Return the world positions in meters of anchors that are evenly spaced around the leader's course."""
+    angles = {f"a{k + 1}": tau * (k + 0.5) / count for k in range(count)}
+    return {
+        name: (round(ANCHOR_RADIUS_M * sin(angle), 2), round(COURSE_RADIUS_M - ANCHOR_RADIUS_M * cos(angle), 2))
+        for name, angle in angles.items()
+    }
+
+
 def team_file(loop: ClosedLoop, port: int) -> dict[str, Any]:
     """Return the contents of a team file for agents on this computer, which listen on the ports from ``port`` on."""
     addresses = {name: f"tcp/127.0.0.1:{port + k}" for k, name in enumerate(loop.starts)}
-    team = {"team": "simulation", "robots": list(loop.starts), "insecure": True, "reference": LEADER}
+    team: dict[str, Any] = {"team": "simulation", "robots": list(loop.starts), "insecure": True, "reference": LEADER}
     settings = {"odometry": loop.odometry_type, "status": {"accuracy": ACCURACY_M}}
+    if anchors := locate_anchors(loop.configuration):
+        team["beacons"] = {name: [x, y] for name, (x, y, _) in anchors.items()}
     return team | settings | {"transport": {"addresses": addresses}}
 
 
@@ -88,7 +102,8 @@ class SimulatedTeam:
         for name, node in nodes.items():
             node.advertise(f"/{name}/odom", messages.ODOMETRY)
             node.advertise(f"/{name}/truth", TRUTH)
-            for peer in sorted(nodes.keys() - {name}):
+            robots = [] if loop.anchors_only else sorted(nodes.keys() - {name})
+            for peer in (*robots, *locate_anchors(loop.configuration)):
                 node.advertise(f"/{name}/uwb/{peer}", RANGE)
             node.subscribe(f"/{name}/cmd_vel", TWIST, partial(self._take_command, name), False)
         self._amcl = amcl

@@ -16,6 +16,7 @@ from dgorl.tools.evaluation.recommendation import estimate_mean
 
 SAME_PLACE_M = 1.5
 """Contacts within this distance are reported as one place."""
+ANCHORS_ONLY_NOTE = "The radios measure only anchors, so there are no ranges between robots."
 
 
 @dataclass(frozen=True)
@@ -39,6 +40,8 @@ class Driving:
     A stop counts as the distance that a robot could have driven meanwhile.
     """
     anchor_names: Sequence[str] = ()
+    anchors_only: bool = False
+    """Whether the robots have radios that measure only anchors."""
 
     def summarize(self) -> dict[str, Any]:
         """Return the entry ``driving`` of the summary's ``floor``."""
@@ -56,6 +59,7 @@ class Driving:
             "restricted_fraction": restricted.value,
             "restricted_interval": [max(restricted.low, 0.0), min(restricted.high, 1.0)] if rounds > 1 else None,
             "rounds": rounds,
+            "anchors_only": self.anchors_only,
         }
 
 
@@ -98,6 +102,8 @@ def group_contacts(contacts: Sequence[Mapping[str, Any]]) -> list[tuple[float, f
 def describe_driving(driving: Mapping[str, Any]) -> Iterator[str]:
     """Yield sentences on the summary's entry ``driving``."""
     setup = driving["setup"]
+    if driving.get("anchors_only"):
+        yield ANCHORS_ONLY_NOTE
     if driving["contacts_per_km"] is None:
         yield f"With {setup}, no robot ever drove by its estimate."
         return

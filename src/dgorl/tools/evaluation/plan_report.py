@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from dgorl.io.text import counted
 from dgorl.simulation.floors.anchors import SPACING_M
+from dgorl.tools.evaluation.driving import ANCHORS_ONLY_NOTE
 from dgorl.tools.evaluation.floor_tables import Table, tabulate_anchors, tabulate_contacts, tabulate_passages
 from dgorl.tools.evaluation.plans import ANCHOR_COUNTS, MOST_STOPPED_SHARE, Cure, Plan, driving_of
 from dgorl.tools.evaluation.recommendation import CONFIDENCE, TOLERANCE
@@ -14,6 +15,9 @@ COMMON_BOARD_ANCHORS = 8
 
 def describe_plan(plan: Plan) -> Iterator[str]:
     """Yield the limits of the plan and what remains, and last the recommendation."""
+    if plan.anchors_only:
+        yield ANCHORS_ONLY_NOTE
+        yield "One lidar would thus help no other robot, so the plan leaves that setup out."
     yield from _describe_figure(plan)
     yield from _describe_remainder(plan)
     if plan.doubt is not None:

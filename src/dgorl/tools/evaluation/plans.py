@@ -67,6 +67,11 @@ class Plan:
         return len(driving_of(self.recommended).anchors)
 
     @property
+    def anchors_only(self) -> bool:
+        """Whether the radios measure only anchors."""
+        return driving_of(self.recommended).anchors_only
+
+    @property
     def chosen_anchors(self) -> dict[str, list[float]]:
         """The recommended anchors. If none are needed, these are the fewest that were tried."""
         count = self.recommended_anchors or ANCHOR_COUNTS[0]
@@ -95,6 +100,7 @@ class Plan:
             "anchors": {name: list(position) for name, position in self.anchors.items()},
             "doubt": self.doubt,
             "recommended_anchors": self.recommended_anchors,
+            "anchors_only": self.anchors_only,
             "stable": self.recommendation.is_stable,
             "remaining_passages": [
                 asdict(each) | {"cure": asdict(self.find_cure(each))} for each in self.recommended.passages
@@ -123,23 +129,29 @@ def suffices(setup: FloorAssessment) -> bool:
     return is_working and not setup.passages and not driving.contacts
 
 
-def make_teams(scenario: Scenario, floor: Floor) -> list[FloorRehearsal]:
+def make_teams(scenario: Scenario, floor: Floor, *, anchors_only: bool = False) -> list[FloorRehearsal]:
     """Return a team for each setup, from the least to the most. ``scenario`` and ``floor`` have the most anchors.
 
-    More than the fewest anchors are offered only if the floor has room to keep them apart.
+    More than the fewest anchors are offered only if the floor has room to keep them apart. One lidar is not
+    offered for radios that measure ``anchors_only``, because no range would carry its pose to the other robots.
     """
     positions = np.array(list(floor.anchors.values()))
     counts = [count for count in ANCHOR_COUNTS if count == ANCHOR_COUNTS[0] or are_apart(positions[:count])]
     bare = floor.with_first_anchors(0)
-    return [
-        FloorRehearsal(scenario, bare, have_radios=False),
-        FloorRehearsal(replace(scenario, fixes=(*scenario.fixes, "map")), bare),
-        *(FloorRehearsal(scenario, floor.with_first_anchors(count)) for count in counts),
-    ]
+    teams = [FloorRehearsal(scenario, bare, have_radios=False)]
+    if not anchors_only:
+        teams.append(FloorRehearsal(replace(scenario, fixes=(*scenario.fixes, "map")), bare))
+    teams += (FloorRehearsal(scenario, floor.with_first_anchors(count), anchors_only=anchors_only) for count in counts)
+    return teams
 
 
 def compare_setups(
-    scenario: Scenario, floor: Floor, most_rounds: int, watch: Watch = lambda *_: nullcontext(lambda: None)
+    scenario: Scenario,
+    floor: Floor,
+    most_rounds: int,
+    watch: Watch = lambda *_: nullcontext(lambda: None),
+    *,
+    anchors_only: bool = False,
 ) -> Plan:
     """Drive rounds with new errands and walls until the recommendation is stable, or ``most_rounds`` have passed.
 
@@ -150,7 +162,7 @@ def compare_setups(
     recommendation = None
     for number in range(1, most_rounds + 1):
         own = replace(scenario, seed=SEEDS_PER_PLAN * scenario.seed + number - 1)
-        teams = dict(enumerate(make_teams(own, floor.with_seed(own.seed))))
+        teams = dict(enumerate(make_teams(own, floor.with_seed(own.seed), anchors_only=anchors_only)))
         contenders = [k for k in teams if k != NO_RADIOS] if recommendation is None else recommendation.contenders
         driving = [NO_RADIOS, *contenders] if number <= BASELINE_ROUNDS else contenders
         with watch(number, len(driving) * count_updates(own)) as on_update:

@@ -42,10 +42,12 @@ class FloorRehearsal(Rehearsal):
     """A rehearsal whose robots run the errands of a scenario's floor, by the estimates that they are given.
 
     Of the scenario's fixes, only ``docks`` and ``map`` are simulated. Without the former, an operator drives each robot
-    until it has its first permit.
+    until it has its first permit. Radios that measure ``anchors_only`` need a floor with anchors.
     """
 
-    def __init__(self, scenario: Scenario, floor: Floor, *, have_radios: bool = True) -> None:
+    def __init__(
+        self, scenario: Scenario, floor: Floor, *, have_radios: bool = True, anchors_only: bool = False
+    ) -> None:
         self.scenario = scenario
         self.floor = floor
         self.steered = scenario.names[1:] if "map" in scenario.fixes else scenario.names
@@ -53,7 +55,7 @@ class FloorRehearsal(Rehearsal):
         self._settings = declare_settings(scenario, floor)
         if scenario.speed > Motion.maximum_speed:
             self._settings["motion"] = {"maximum_speed": scenario.speed}
-        world = _describe_world(scenario, floor, merge(Configuration(), self._settings, "scenario"))
+        world = _describe_world(scenario, floor, merge(Configuration(), self._settings, "scenario"), anchors_only)
         radio = RadioModel(scenario.range_sigma, scenario.range_bias, scenario.comm_range) if have_radios else None
         models = Models(scenario, radio, floor.site_map, floor.planner.clearance, floor.walls)
         super().__init__(world, models, lambda name, *contact: self._drivers[name].recover(*contact), records=True)
@@ -93,7 +95,9 @@ class FloorRehearsal(Rehearsal):
 
     def score(self, truth: Mapping[str, Array]) -> Driving:
         """Return the score of the finished drive, given the ground truth of its log."""
-        return score_driving(self.drives, self.scenario, self.floor, truth, have_radios=self.models.radio is not None)
+        have_radios = self.models.radio is not None
+        driving = score_driving(self.drives, self.scenario, self.floor, truth, have_radios=have_radios)
+        return replace(driving, anchors_only=self._world.anchors_only)
 
     def to_log(self) -> Log:
         """Return the log of the drive so far. It states what a log of ``dgorl simulate`` states."""
@@ -102,7 +106,7 @@ class FloorRehearsal(Rehearsal):
         return replace(super().to_log(), robots=self.scenario.names, starts=starts, configuration=self._settings)
 
 
-def _describe_world(scenario: Scenario, floor: Floor, configuration: Configuration) -> World:
+def _describe_world(scenario: Scenario, floor: Floor, configuration: Configuration, anchors_only: bool) -> World:
     assert scenario.odometry_model is not None
     return World(
         dict(zip(scenario.names, floor.docks.tolist(), strict=True)),
@@ -113,6 +117,7 @@ def _describe_world(scenario: Scenario, floor: Floor, configuration: Configurati
         response_time=0.0,  # The drivers limit the acceleration.
         execution_noise=0.0,
         radius=scenario.robot_radius,
+        anchors_only=anchors_only,
     )
 
 

@@ -28,6 +28,7 @@ from dgorl.live.ros2.middleware import NodeSettings, open_node
 from dgorl.live.ros2.outputs import Outputs
 from dgorl.live.ros2.settings import BridgeSettings
 from dgorl.live.ros2.simulated_team import TWIST, SimulatedTeam, starts_of
+from dgorl.live.team_file import TeamFile
 from dgorl.live.telemetry.report import Report
 from tests.support.bags import team as bags
 from tests.support.bags.recorder import message, odometry
@@ -263,6 +264,22 @@ def test_simulated_robots_obey_a_command_until_it_is_old() -> None:
     assert len(node.published["/r1/uwb/r2"]) == len(node.published["/r2/uwb/r1"]) == 10
 
 
+@pytest.mark.parametrize(("flags", "robots"), [([], {"r2"}), (["--anchors-only"], set())])
+def test_simulated_robots_measure_the_anchors_of_their_team_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, flags: list[str], robots: set[str]
+) -> None:
+    node = FakeNode({})
+    node.close = lambda: None
+    run = SimulatedTeam.run
+    monkeypatch.setattr("dgorl.live.ros2.middleware.open_node", lambda _: ("fake", node))
+    monkeypatch.setattr(SimulatedTeam, "run", lambda team: islice(run(team), 2))
+    assert main(["ros2sim", "--out", str(tmp_path), "--robots", "2", "--domains", "1", "--anchors", "3", *flags]) == 0
+    anchors = TeamFile.read(tmp_path / "team.yaml").configuration.beacons
+    for topics in (node.advertised, node.published):
+        assert {topic.split("/")[-1] for topic in topics if topic.startswith("/r1/uwb/")} == {*anchors, *robots}
+    assert node.published["/r1/uwb/a3"][0]["range"] == pytest.approx(np.hypot(*anchors["a3"]), abs=3.0)
+
+
 @pytest.mark.long
 def test_the_simulated_leader_drives_its_maneuver_and_returns_to_its_course() -> None:
     def headings(maneuver_steps: int) -> list[float]:
@@ -280,7 +297,17 @@ def test_the_simulated_leader_drives_its_maneuver_and_returns_to_its_course() ->
 
 
 @pytest.mark.parametrize(
-    "arguments", ["--robots 1", "--domains 1 2", "--domains 1 2 999", "--leader-speed nan", "--port 80", "--seed -1"]
+    "arguments",
+    [
+        "--robots 1",
+        "--domains 1 2",
+        "--domains 1 2 999",
+        "--leader-speed nan",
+        "--port 80",
+        "--seed -1",
+        "--anchors 2",
+        "--anchors-only",
+    ],
 )
 def test_bad_options_of_the_simulation_are_reported(arguments: str, tmp_path: Path, capsys: Any) -> None:
     assert main(["ros2sim", "--out", str(tmp_path), *arguments.split()]) == 1

@@ -26,11 +26,11 @@ ERROR_M = 0.6
 """This is five times the standard deviation of a range."""
 
 
-def start(folder: Path, kind: str = messages.ODOMETRY) -> tuple[FakeNode, RadioNode]:
+def start(folder: Path, kind: str = messages.ODOMETRY, **options: bool) -> tuple[FakeNode, RadioNode]:
     (folder / "topics.yaml").write_text(yaml.safe_dump(TOPICS))
     node = FakeNode({"/r1/truth": kind, "/r2/truth": kind})
     bag_map = read_map(folder / "topics.yaml")
-    radios = RadioNode(node, bag_map, SETTINGS, rate=5.0, walls="light", seed=0, now=lambda: 0.0)
+    radios = RadioNode(node, bag_map, SETTINGS, rate=5.0, walls="light", seed=0, now=lambda: 0.0, **options)
     radios.discover()
     return node, radios
 
@@ -90,3 +90,15 @@ def test_an_unfit_topic_map_is_refused_before_the_node_starts(tmp_path: Path, ch
     (tmp_path / "team.yaml").write_text("{team: lab, robots: [r1, r2], insecure: true}")
     with pytest.raises(DgorlError, match=message):
         ros2radios.main(ros2radios.Options(tmp_path / "team.yaml", tmp_path / "topics.yaml", domain=-1))
+
+
+def test_radios_that_measure_only_anchors_have_no_other_topic(tmp_path: Path) -> None:
+    node, radios = start(tmp_path, anchors_only=True)
+    drive(node, radios, 1.0, 2.0)
+    assert node.published.keys() == node.advertised.keys() == {"/r1/uwb/a1", "/r2/uwb/a1"}
+
+
+def test_such_radios_are_refused_without_anchors_before_the_node_starts(tmp_path: Path) -> None:
+    (tmp_path / "team.yaml").write_text("{team: lab, robots: [r1, r2], insecure: true}")
+    with pytest.raises(DgorlError, match=r"no range at all.*`beacons` in .*team\.yaml"):
+        ros2radios.main(ros2radios.Options(tmp_path / "team.yaml", tmp_path / "map.yaml", domain=-1, anchors_only=True))
