@@ -94,6 +94,16 @@ def test_one_controller_holds_its_formation_in_the_simulator_and_against_live_ag
 
 
 @pytest.mark.slow
+def test_live_robots_locate_each_other_through_anchors_without_a_range_between_them() -> None:
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (-2.0, 2.0, 1.0)}
+    site = Configuration(beacons={"a1": (-8.0, -6.0), "a2": (9.0, -5.0), "a3": (0.0, 9.0)})
+    loop = ClosedLoop(starts, site, known_starts=True, anchors_only=True)
+    estimates = (step.estimates["r1"] for step in dgorl.run_live(loop, Triangle, 60.0) if "r1" in step.estimates)
+    located = next(each for each in estimates if "r2" in each.peers and each["r2"].pose is not None)
+    assert not any(each.ranges for name, each in located.fresh.items() if name == "r2")
+
+
+@pytest.mark.slow
 def test_a_power_loss_ends_the_processes_of_a_live_robot() -> None:
     starts = {"r1": (0.0, 0.0, 0.0), "r2": (-2.0, 2.0, 1.0)}
     *_, last = dgorl.run_live(ClosedLoop(starts, troubles=[PowerLoss("r1", 3.0)]), Triangle, 8.0)
