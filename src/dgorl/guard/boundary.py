@@ -1,4 +1,4 @@
-"""A polygon in the team frame, whose edges are obstacles."""
+"""A polygon in the world frame or the team frame, whose edges are obstacles."""
 
 from cmath import isfinite, rect
 from collections.abc import Sequence
@@ -21,7 +21,7 @@ _REMEDY = "give at least three corners (x, y) in meters and in order, as [(0, 0)
 class Boundary:
     """The polygon with these corners (x, y) in meters. Raises ConfigurationError if they enclose no area."""
 
-    def __init__(self, corners: Sequence[Sequence[float]]) -> None:
+    def __init__(self, corners: Sequence[Sequence[float]], *, is_in_world: bool) -> None:
         try:
             points = [complex(float(x), float(y)) for x, y in corners]
         except TypeError, ValueError:
@@ -32,13 +32,13 @@ class Boundary:
             raise ConfigurationError(f"the boundary encloses no finite area; {_REMEDY}")
         self._outward = -1j if area > 0 else 1j
         self._drift = Drift()
-        self._is_in_world = False
+        self._is_in_world = is_in_world
         self._located_at = 0j
 
     def accepts(self, estimate: Estimate, position: complex) -> bool:
         """Take the next estimate and the robot's position by its odometry, and return whether it may move.
 
-        The corners are in the world frame if the team has one, or has a site map and so is waiting for one. Any other
+        The team frame is the world frame if the team has one, or has a site map and so is waiting for one. Any other
         team gets its poses only by moving, so a robot without one may drive its maneuver near where it is.
         """
         own = estimate.team_pose

@@ -9,7 +9,7 @@ from msgspec import Struct
 from dgorl.guard.arcs import Arcs
 from dgorl.guard.gaits import Gait, Lines, Route, find_planning_speed
 from dgorl.guard.intent import Carrot, Intent
-from dgorl.guard.intervention import Intervention
+from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Scene
 from dgorl.guard.obstacles import AHEAD, ANGLES, BEHIND, index_of
 from dgorl.guard.planner import Planner
@@ -42,6 +42,8 @@ class Driver:
         self._intent = Intent()
         self._carrot = Carrot()
         self._backed_m = 0.0
+        self._alongside_s = 0.0
+        self._waiting_s = 0.0
         self._blocked_s = 0.0
         """For how long hardly any direction has been open, less the time since."""
 
@@ -52,16 +54,17 @@ class Driver:
         heading = scene.heading * axis
         is_diverted = self._planner.is_diverted
         route = self._intent.infer(abs(v), omega, heading, scene.elapsed_s, is_diverted=is_diverted)
-        self.intervention = scene.why_slow
-        speed = scene.top_speed
-        if not scene.obstacles:
-            speed = self._brake(scene, axis)
+        self.intervention = scene.why_slow if scene.top_speed < abs(v) else None
+        speed = min(abs(v), scene.top_speed)
+        only_brakes = _only_brakes(scene, axis)
+        if only_brakes:
+            speed = self._brake(scene, axis, speed)
         if v and (speed or scene.body.turning_radius):
             omega *= speed / abs(v)
-        if not scene.obstacles or not speed:
+        if only_brakes or not speed:
             return copysign(speed, v), float(omega)
         reversing = response.backward if sign > 0 else response.forward
-        may_reverse = reversing.allows(scene.permitted_speed) and self.stalled_s > TUNING.stalled_s
+        may_reverse = reversing.allows(scene.wanted_speed) and self.stalled_s > TUNING.stalled_s
         gait: Gait
         if radius := scene.body.turning_radius:
             gait = Arcs.steered(route, radius, scene.turn_rate, may_reverse=may_reverse)
@@ -73,6 +76,8 @@ class Driver:
             forward, omega = gait.enter(choice.path, speed, choice.limits)
         elif radius:
             omega *= forward / speed
+        if self._gives_way(scene, axis, forward, is_on_left=bool(gait.sides[choice.path] > 0)):
+            forward = omega = 0.0
         self._note(scene, gait, choice, forward, is_slowed=forward < speed)
         self._limit_backing(scene, forward)
         return sign * forward, float(omega)
@@ -86,7 +91,7 @@ class Driver:
         axis = rect(1.0, response.find_pending_turn())
         goal = self._carrot.steady(goal, scene, is_diverted=self._planner.is_on_detour)
         route = Route(goal / axis, phase(goal / axis), find_planning_speed(speed))
-        can_reverse = response.backward.allows(scene.permitted_speed)
+        can_reverse = response.backward.allows(scene.wanted_speed)
         may_reverse = can_reverse and self.stalled_s > TUNING.stalled_s
         gait: Gait
         if radius := scene.body.turning_radius:
@@ -107,8 +112,8 @@ class Driver:
         if not speed:
             return 0j
         axis = wanted / abs(wanted)
-        if distance is None and not scene.obstacles:
-            speed = self._brake(scene, axis)
+        if distance is None and _only_brakes(scene, axis):
+            speed = self._brake(scene, axis, speed)
         else:
             gait = Lines.sliding(Route(complex(distance or TUNING.inferred_goal_m), 0.0, find_planning_speed(speed)))
             choice = self._plan(scene, gait, axis)
@@ -119,15 +124,21 @@ class Driver:
                 return axis * rect(min(speed, limit), detour)
         return wanted if speed == abs(wanted) else axis * speed
 
-    def _brake(self, scene: Scene, axis: complex) -> float:
-        """Return the safe speed along an axis among points alone. A controller may have reasons to approach these."""
+    def back_off(self, scene: Scene) -> complex:
+        """Return the safe velocity with which the robot leaves what it has touched."""
+        direction = scene.retreat if scene.body.sideways else copysign(1.0, scene.retreat.real)
+        limit = float(scene.find_limits(direction, 0.0)[:, AHEAD].min())
+        return direction * min(TUNING.creep_speed, scene.top_speed, limit)
+
+    def _brake(self, scene: Scene, axis: complex, speed: float) -> float:
+        """Return the safe part of a speed along an axis."""
         self._planner.reset()
         self.stalled_s = 0.0
         if not scene.points:
-            return scene.top_speed
+            return speed
         limits = scene.find_limits(axis, 0.0)[:, AHEAD]
-        if limits.min() >= scene.top_speed:
-            return scene.top_speed
+        if limits.min() >= speed:
+            return speed
         self.intervention = scene.explain(int(limits.argmin()))
         return float(limits.min())
 
@@ -146,6 +157,17 @@ class Driver:
             is_blocked = _is_blocked(scene, gait, limits)
         self._blocked_s = _count(self._blocked_s, scene.elapsed_s, _LONGEST_S, goes_on=is_blocked)
         return _Choice(self._planner.choose(gait, scene, limits, axis), limits, axis, limiting)
+
+    def _gives_way(self, scene: Scene, axis: complex, speed: float, *, is_on_left: bool) -> bool:
+        """Return whether to wait for a peer on the right, because two robots whose routes cross drive side by side."""
+        paces = ((each.velocity / axis).real for each in scene.obstacles if each.distance < 1.5 * each.radius)
+        keeps_up = speed > 0 and max(paces, default=0.0) > max(speed - TUNING.creep_speed, TUNING.creep_speed / 3)
+        self._alongside_s = _count(self._alongside_s, scene.elapsed_s, inf, goes_on=is_on_left and keeps_up)
+        self._waiting_s -= scene.elapsed_s
+        if self._alongside_s > TUNING.patience_s:
+            self._alongside_s = 0.0
+            self._waiting_s = TUNING.horizon_s
+        return self._waiting_s > 0
 
     def _limit_backing(self, scene: Scene, forward: float) -> None:
         """End a stall after a short way back, because the robot does not see what is behind it."""
@@ -170,6 +192,14 @@ class Driver:
         else:
             rows = scene.find_limits(choice.axis, self._blocked_s)
         return scene.explain(int(rows[:, direction].argmin()))
+
+
+def _only_brakes(scene: Scene, axis: complex) -> bool:
+    """Return whether only points and a wall in the robot's way are near. A controller may want to approach these."""
+    return all(
+        each.cause is InterventionCause.WALL and abs((each.distance * each.direction / axis).imag) < scene.radius
+        for each in scene.obstacles
+    )
 
 
 def _is_blocked(scene: Scene, gait: Gait, limits: Array) -> bool:

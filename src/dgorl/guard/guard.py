@@ -1,24 +1,26 @@
 """The guard's public class."""
 
 from cmath import isfinite
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from math import copysign, inf
 from numbers import Real
+from typing import Literal
 
 from numpy.typing import ArrayLike
 
+from dgorl.body import look_up
 from dgorl.errors import ConfigurationError, expect
 from dgorl.estimate import Estimate, Maneuver
 from dgorl.guard.boundary import Boundary
 from dgorl.guard.driver import Driver
+from dgorl.guard.echoes import read_points
 from dgorl.guard.goals import TEAM, Approach, Arrival, Goal, Progress, locate_goal, locate_height
 from dgorl.guard.groups.group import Group, check_groups
 from dgorl.guard.groups.loads import Loads
 from dgorl.guard.groups.member import Destination, Member
 from dgorl.guard.groups.outline import Motion
-from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.intervention import Intervention, InterventionCause, explain_limit
 from dgorl.guard.lookout import Lookout, Overrides, Scene, check_estimate
-from dgorl.guard.points import read_points
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 
@@ -27,7 +29,10 @@ _INVALID_GOAL = Intervention(
     InterventionCause.INVALID_COMMAND, "the goal must be finite, and its speed at least 0; check the controller"
 )
 _NO_ESTIMATE = Intervention(InterventionCause.STALE_ESTIMATE, "there is no estimate yet; check that the agent runs")
-_FARTHEST_M = 1e9
+_BACKING_OFF = Intervention(InterventionCause.CONTACT, "the robot has pushed without advancing, so it backs off")
+_LARGEST = 1e9
+_SMALLEST = 1e-9
+"""A larger value of a command or a goal counts as infinite, and a smaller one as zero."""
 _STANDING = Maneuver(0.0, 0.0, 0.0)
 
 
@@ -36,8 +41,8 @@ class Guard:
 
     The size and the limits of the robots come from the setting ``bodies``, by way of the estimate. ``radius`` and
     ``deceleration`` override those of this robot, in meters and m/s². Each peer has at least the ``peer_radius``.
-    ``boundary`` lists the corners (x, y) of a polygon in the team frame that the robot must not leave. Invalid values
-    raise ConfigurationError.
+    ``boundary`` lists the corners (x, y) of a polygon that the robot must not leave, in the ``boundary_frame`` "world"
+    or "team". Invalid values raise ConfigurationError.
 
     The guard knows only peers with a radio, the site map and the points that it is given. It is no certified
     safety device.
@@ -50,20 +55,25 @@ class Guard:
         *,
         peer_radius: float | None = None,
         boundary: Sequence[Sequence[float]] | None = None,
+        boundary_frame: Literal["world", "team"] = "world",
     ) -> None:
         overrides = Overrides(radius, deceleration, peer_radius)
         for name, value in overrides._asdict().items():
             if value is not None and (not isinstance(value, Real) or not 0 < float(value) < inf):
                 raise ConfigurationError(f"{name} must be a positive number, got {value!r}; write Guard({name}=0.5)")
+        if boundary_frame not in (WORLD, TEAM):
+            raise ConfigurationError(f'boundary_frame must be "world" or "team", got {boundary_frame!r}')
+        fence = None if boundary is None else Boundary(boundary, is_in_world=boundary_frame == WORLD)
         self.intervention: Intervention | None = None
         """Why the last command was changed, or None if it passed."""
         self.must_stop = True
         """Whether the last estimate allowed no motion at all, not even a turn or a climb."""
         self.progress = Progress.NO_POSE
         """How the robot fared at the last call of ``go_to`` or ``go_to_velocity``."""
-        self._lookout = Lookout(overrides, None if boundary is None else Boundary(boundary))
+        self._lookout = Lookout(overrides, fence)
         self._driver = Driver()
         self._arrival = Arrival()
+        self._has_height = False
         self._groups: tuple[Group, ...] = ()
         self._loads: Loads | None = None
         self._member: Member | None = None
@@ -78,6 +88,7 @@ class Guard:
             self._groups = groups
             self._loads = None
             self._member = None
+            self._lookout.forget_points()  # They may be echoes of a new member.
 
     def go_to(
         self,
@@ -104,8 +115,9 @@ class Guard:
             v, omega = self._driver.drive_to(scene, self._lookout.response, wish.aim, wish.speed)
         else:
             v, omega = self._driver.steer(scene, self._lookout.response, wish.v, wish.omega)
+        velocity, omega = self._send(scene, complex(v), omega)
         self._note_progress(wish)
-        return self._lookout.response.drive(v, omega, scene.permitted_speed, scene.body.turn_rate)
+        return velocity.real, omega
 
     def go_to_velocity(
         self,
@@ -134,8 +146,8 @@ class Guard:
         else:
             velocity = self._driver.slide(scene, complex(wish.v))
             omega = wish.omega
+        velocity, omega = self._send(scene, velocity, omega)
         self._note_progress(wish)
-        velocity = self._lookout.response.send(velocity, omega, scene.permitted_speed)
         return velocity.real, velocity.imag, omega
 
     def filter(
@@ -147,8 +159,8 @@ class Guard:
         back away. ``points`` has what a sonar or a lidar sees now, as rows (x, y) in the robot's frame.
         Raises ValueError for the estimate of another robot.
         """
-        _expect_numbers(v=v, omega=omega)
-        fault = None if isfinite(v) and isfinite(omega) else _INVALID
+        v, omega = _read_numbers(v=v, omega=omega)
+        fault = None if isfinite(v + omega) else _INVALID
         if (carried := self._carry(estimate, Motion(complex(v), omega), points, fault, slides=False)) is not None:
             return carried.velocity.real, carried.turn_rate
         scene = self._assess(estimate, abs(v), points, fault)
@@ -156,7 +168,8 @@ class Guard:
             return 0.0, 0.0
         v, omega = self._driver.steer(scene, self._lookout.response, v, omega)
         self.intervention = self._driver.intervention
-        return self._lookout.response.drive(v, omega, scene.permitted_speed, scene.body.turn_rate)
+        velocity, omega = self._send(scene, complex(v), omega)
+        return velocity.real, omega
 
     def filter_velocity(
         self, estimate: Estimate | None, vx: float, vy: float, *, points: ArrayLike = ()
@@ -165,16 +178,16 @@ class Guard:
 
         Both are in the robot's own frame, in m/s. A drone calls ``filter_climb`` next.
         """
-        _expect_numbers(vx=vx, vy=vy)
-        wanted = complex(vx, vy)
+        wanted = complex(*_read_numbers(vx=vx, vy=vy))
         fault = None if isfinite(wanted) else _INVALID
         if (carried := self._carry(estimate, Motion(wanted), points, fault, slides=True)) is not None:
             return carried.velocity.real, carried.velocity.imag
         scene = self._assess(estimate, abs(wanted), points, fault)
         if scene is None:
             return 0.0, 0.0
-        velocity = self._lookout.response.send(self._driver.slide(scene, wanted), None, scene.permitted_speed)
+        velocity = self._driver.slide(scene, wanted)
         self.intervention = self._driver.intervention
+        velocity, _ = self._send(scene, velocity, None)
         return velocity.real, velocity.imag
 
     def filter_climb(self, estimate: Estimate | None, vz: float) -> float:
@@ -184,6 +197,10 @@ class Guard:
         """
         if estimate is None or self.must_stop or not isfinite(vz):
             return 0.0
+        fastest = look_up(estimate.bodies, estimate.robot).speed
+        if abs(vz) > fastest:
+            vz = copysign(fastest, vz)
+            self.intervention = self.intervention or explain_limit("speed", fastest)
         allowed, name = self._lookout.limit_climb(estimate, vz)
         if name is not None and (self.intervention is None or self.intervention.peer != name):
             side = "below" if vz < 0 else "above"
@@ -195,7 +212,7 @@ class Guard:
 
         Call it after ``go_to_velocity``, with the same estimate. ``progress`` then covers the height too.
         """
-        _expect_numbers(z=z, speed=speed)
+        z, speed = _read_numbers(z=z, speed=speed)
         if estimate is None or self.must_stop:
             return 0.0
         rise = locate_height(estimate, z, frame) if isfinite(z) and 0 <= speed < inf else _INVALID_GOAL
@@ -203,12 +220,13 @@ class Guard:
             self.intervention = rise
             self.progress = Progress.BLOCKED if rise is _INVALID_GOAL else Progress.NO_POSE
             return 0.0
+        self._has_height = abs(rise) < (2 * TUNING.arrival_m if self._has_height else TUNING.arrival_m / 2)
         if abs(rise) < TUNING.arrival_m / 2:
             return 0.0
         # The height of a prediction is that of its update, so the robot closes in no faster than updates come.
         vz = self.filter_climb(estimate, copysign(min(speed, abs(rise) / TUNING.predicted_s), rise))
-        if self.progress is Progress.ARRIVED and abs(rise) > 2 * TUNING.arrival_m:
-            self.progress = Progress.DRIVING if abs(vz) > TUNING.creep_speed / 2 else Progress.BLOCKED
+        if self.progress is Progress.ARRIVED and not self._has_height:
+            self.progress = Progress.DRIVING if abs(vz) > TUNING.creep_speed / 4 else Progress.BLOCKED
         return vz
 
     def _assess(
@@ -224,8 +242,37 @@ class Guard:
             return found
         self.must_stop = True
         self.intervention = found if isinstance(found, Intervention) and (estimate is None or not fault) else fault
-        self._lookout.response.send(0j, 0.0, 0.0)
+        self._lookout.response.note_command(0j, 0.0)
         return None
+
+    def _send(self, scene: Scene, velocity: complex, turn_rate: float | None) -> Motion:
+        """Return the command for the base, which is finite and within the body's limits. Every motion leaves here.
+
+        The turn rate is None if it does not pass through the guard.
+        """
+        response = self._lookout.response
+        body = scene.body
+        omega = turn_rate or 0.0
+        if not isfinite(velocity + omega):
+            velocity = omega = 0.0
+            self.intervention = _INVALID
+        elif scene.retreat and scene.wanted_speed and self._member is None:
+            velocity = self._driver.back_off(scene)
+            omega = 0.0
+            self.intervention = _BACKING_OFF
+        if not velocity:
+            omega = response.spin(omega, body.turn_rate)
+        gain = response.find_gain(velocity, scene.wanted_speed)
+        velocity = complex(gain * velocity)
+        if body.turning_radius:  # A car keeps its steering angle during short moves.
+            omega *= gain
+        if abs(velocity) > body.speed:
+            velocity *= body.speed / abs(velocity)
+        if abs(omega) > body.turn_rate:
+            omega = copysign(body.turn_rate, omega)
+            self.intervention = self.intervention or explain_limit("turn_rate", body.turn_rate)
+        response.note_command(velocity, None if turn_rate is None else omega)
+        return Motion(velocity, omega)
 
     def _carry(
         self,
@@ -247,9 +294,10 @@ class Guard:
         velocity, omega = member.command(estimate, scene, wish, response.find_pending_turn(), slides=slides)
         self.intervention = member.intervention
         self.progress = member.progress
-        if slides:
-            return Motion(response.send(velocity, None, scene.permitted_speed))
-        return Motion(*response.drive(velocity.real, omega, scene.permitted_speed, scene.body.turn_rate))
+        motion = self._send(scene, velocity, None) if slides else self._send(scene, complex(velocity.real), omega)
+        if self.progress is Progress.ARRIVED and not response.is_at_rest:
+            self.progress = Progress.DRIVING
+        return motion
 
     def _find_member(self, estimate: Estimate | None) -> Member | None:
         if self._groups and estimate is not None:
@@ -271,7 +319,7 @@ class Guard:
             goal = locate_goal(estimate, point, frame)
             is_starting = estimate.stamp < self._lookout.surroundings.started_at + TUNING.starting_s
             maneuver = _find_maneuver(estimate, goal, frame, speed, is_starting=is_starting)
-        scene = self._assess(estimate, speed if maneuver is None else abs(maneuver.v), points, fault)
+        scene = self._assess(estimate, speed, points, fault)
         self.progress = Progress.DRIVING if isinstance(goal, Goal) else Progress.NO_POSE
         if scene is None:
             self.progress = Progress.BLOCKED if fault or isinstance(goal, Goal) else Progress.NO_POSE
@@ -279,7 +327,7 @@ class Guard:
         if isinstance(goal, Intervention):
             self.intervention = goal
         elif maneuver is None:
-            return scene, self._arrival.approach(goal, scene, speed, frame)
+            return scene, self._arrival.approach(goal, scene, speed, frame, self._lookout.response)
         return scene, maneuver or _STANDING
 
     def _note_progress(self, wish: Approach | Maneuver) -> None:
@@ -296,16 +344,21 @@ class Guard:
 
 def _read_destination(x: float, y: float, speed: float, frame: str | None) -> tuple[Destination, Intervention | None]:
     """Return the arguments of ``go_to``, and what is wrong with their values."""
-    _expect_numbers(x=x, y=y, speed=speed)
+    x, y, speed = _read_numbers(x=x, y=y, speed=speed)
     expect(frame, str | None, 'frame must be "team", "world", the name of a peer or None')
-    is_valid = abs(x) + abs(y) < _FARTHEST_M and 0 <= speed < inf
+    is_valid = isfinite(x + y) and 0 <= speed < inf
     return Destination(complex(x, y), frame, speed), None if is_valid else _INVALID_GOAL
 
 
-def _expect_numbers(**values: object) -> None:
+def _read_numbers(**values: float) -> Iterator[float]:
+    """Yield the values of a command or a goal, so that no quotient of them overflows. Raises TypeError."""
     for name, value in values.items():
         if not hasattr(value, "__float__"):
             raise TypeError(f"the guard's {name} must be a number, not {type(value).__name__}")
+        if abs(value) < _SMALLEST:
+            yield 0.0
+        else:
+            yield float(value) if abs(value) < _LARGEST else inf
 
 
 def _find_maneuver(

@@ -21,6 +21,9 @@ class InterventionCause(StrEnum):
     GROUP = "group"
     NEEDS_MOTION = "needs_motion"
     LOAD = "load"
+    BODY = "body"
+    CONTACT = "contact"
+    LOST_TEAM = "lost_team"
 
 
 @dataclass(frozen=True)
@@ -33,3 +36,9 @@ class Intervention:
     cause: InterventionCause
     reason: str
     peer: str | None = None
+
+
+def explain_limit(key: str, value: float) -> Intervention:
+    """Return the intervention of a robot that wants more than this key of its body allows."""
+    reason = f"the body's `{key}` of {value:g} limits the command; state the robot's true one under `bodies`"
+    return Intervention(InterventionCause.BODY, reason)

@@ -1,7 +1,9 @@
 """Turns each estimate into what it allows: a stop, or the things around the robot and the speeds among them."""
 
 import time
+from collections.abc import Iterable, Iterator
 from math import copysign, inf, isfinite
+from operator import itemgetter
 from typing import NamedTuple
 
 import numpy as np
@@ -13,15 +15,19 @@ from dgorl.drive_permit import HARMLESS_SPEED, Permit, StopReason
 from dgorl.errors import expect
 from dgorl.estimate import Estimate
 from dgorl.guard.boundary import Boundary
+from dgorl.guard.bumper import Bumper
+from dgorl.guard.echoes import Echoes
 from dgorl.guard.groups.loads import Loads
 from dgorl.guard.heights import find_climb_limit
-from dgorl.guard.intervention import Intervention, InterventionCause
+from dgorl.guard.intervention import Intervention, InterventionCause, explain_limit
 from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits, select_limiting
 from dgorl.guard.peer_list import Caution
-from dgorl.guard.points import Points, find_walls
+from dgorl.guard.points import Points
+from dgorl.guard.quorum import find_lost_team
 from dgorl.guard.response import Response
 from dgorl.guard.surroundings import Surroundings
 from dgorl.guard.tuning import TUNING
+from dgorl.guard.walls import find_nearest_wall, find_walls
 from dgorl.measurements import WORLD
 from dgorl.occupancy.margin import LEAST_MARGIN
 from dgorl.se2 import Array
@@ -29,7 +35,7 @@ from dgorl.se2 import Array
 _NO_ODOMETRY = Intervention(InterventionCause.STALE_ESTIMATE, "the estimate lacks this robot's recent odometry")
 _NO_WORLD_POSE = Intervention(
     InterventionCause.NO_WORLD_POSE,
-    "a boundary needs a pose in its frame; drive the maneuvers, or set that pose",
+    'the boundary needs a pose in its frame; set that pose, or without a world frame give boundary_frame="team"',
 )
 _LOST_AMONG_WALLS = Intervention(InterventionCause.NO_WORLD_POSE, "the walls need a world pose; set the robot's pose")
 _WITHOUT_WORLD_POSE = frozenset({StopReason.CARRIED, StopReason.LATE})
@@ -44,10 +50,10 @@ class Scene(Struct, frozen=True):
     brakes: Brakes
     peer_delay_s: float
     """A peer with the same base may have been told to come closer, which shows only after this long."""
-    permitted_speed: float
-    """The wanted speed, or else that of the permit."""
+    wanted_speed: float
+    """At most that of the body. No short move is faster."""
     top_speed: float
-    """That speed, or less among peers that may be anywhere."""
+    """That speed, or less by the permit and among peers that may be anywhere."""
     why_slow: Intervention | None
     body: Body
     radius: float
@@ -56,6 +62,8 @@ class Scene(Struct, frozen=True):
     """The robot's, along the axes of its odometry. The heading is a unit vector."""
     elapsed_s: float
     """The time since the last scene."""
+    retreat: complex
+    """The unit vector along which the robot must back off from something that it has touched, or zero."""
 
     @property
     def turn_rate(self) -> float:
@@ -112,6 +120,8 @@ class Lookout:
     def __init__(self, overrides: Overrides, boundary: Boundary | None) -> None:
         self.surroundings = Surroundings(overrides.find_contact)
         self.response = Response()
+        self._echoes = Echoes()
+        self._bumper = Bumper()
         self._overrides = overrides
         self._boundary = boundary
         self._had_walls = False
@@ -131,16 +141,24 @@ class Lookout:
         self.response.take(estimate, elapsed_s, self._overrides.find_deceleration(estimate))
         brakes = self.find_brakes(estimate)
         twist = self.response.find_twist(estimate)
+        body = look_up(estimate.bodies, estimate.robot)
+        why_slow = explain_limit("speed", body.speed) if speed > body.speed else None
+        speed = min(speed, body.speed)
         beyond_m = brakes.distance(min(speed, TUNING.fastest_speed)) + (0.0 if loads is None else loads.reach_m)
         obstacles = self.surroundings.observe(estimate, twist, brakes, beyond_m, radius)
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
-        if permit is not None and permit.stop_reason is StopReason.CARRIED:  # The remembered places are void.
-            self.surroundings = Surroundings(self._overrides.find_contact)
+        if permit is not None and permit.stop_reason is StopReason.CARRIED:
+            self._forget_places()
+        trail = self.surroundings.peers.trail
+        self._bumper.take(self.response.push, trail)
+        echoes = self._echoes.take(given, estimate, trail, radius, () if loads is None else loads.members, elapsed_s)
         if (stop := self._find_stop(estimate, age, permit)) is not None:
             return stop
         if loads is not None and (stop := loads.find_stop(estimate)) is not None:
             return stop
         points, cautions = self._find_walls(estimate, radius)
+        if points and (loads is None or loads.own is None):  # A member cannot leave its slot for the middle.
+            obstacles += find_nearest_wall(points[0], brakes.distance(speed))
         points += self.surroundings.regions
         cautions += self.surroundings.cautions
         if loads is not None:
@@ -150,26 +168,25 @@ class Lookout:
             outlines, unplaced = loads.observe(estimate, self.surroundings.peers.records, radius)
             points += outlines
             cautions += unplaced
-        if len(given):
-            points.append(Points(InterventionCause.POINT, given, radius + TUNING.pose_margin_m))
+        points += echoes + self._bumper.find_points(trail, radius)
         if self._boundary is not None and estimate.team_pose is not None:
             obstacles += self._boundary.find_obstacles(estimate.team_pose, radius)
         elif self._boundary is not None:
             cautions.append(Caution(0.0, _NO_WORLD_POSE))
-        why_slow = None
-        if permit is not None and permit.speed_limit is not None and permit.speed_limit < speed:
-            speed = permit.speed_limit
-            why_slow = Intervention(InterventionCause.PERMIT, f"the permit limits the speed to {speed:g} m/s")
-        top_speed = speed
-        for room, why in cautions:
-            if (limit := max(brakes.speed(room), TUNING.harmless_speed)) < top_speed:
-                top_speed = limit
-                why_slow = why
-        body = look_up(estimate.bodies, estimate.robot)
+        top_speed, why_slow = min([(speed, why_slow), *_find_top_speeds(permit, cautions, brakes)], key=itemgetter(0))
         delay_s = self.response.latency.excess_s
-        trail = self.surroundings.peers.trail
-        pose = trail.position, trail.heading
-        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, radius, *pose, elapsed_s)
+        state = trail.position, trail.heading, elapsed_s, self._bumper.find_retreat(trail)
+        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, radius, *state)
+
+    def forget_points(self) -> None:
+        """Forget the user's earlier points."""
+        self._echoes = Echoes()
+
+    def _forget_places(self) -> None:
+        """Forget all that is remembered along the robot's odometry."""
+        self.surroundings = Surroundings(self._overrides.find_contact)
+        self._bumper = Bumper()
+        self.forget_points()
 
     def limit_climb(self, estimate: Estimate, vz: float) -> tuple[float, str | None]:
         """Return the safe part of a vertical speed in m/s, and the peer that limits it."""
@@ -201,7 +218,7 @@ class Lookout:
         if step_s == 0:
             return 0.0, max(estimate.age, time.monotonic() - self._first_seen_at)
         if step_s < -TUNING.oldest_estimate_s:  # The clock was set back, or a simulation restarted.
-            self.surroundings = Surroundings(self._overrides.find_contact)
+            self._forget_places()
             self.response = Response()
         self._stamp = estimate.stamp
         self._first_seen_at = time.monotonic()
@@ -217,7 +234,7 @@ class Lookout:
             return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
         if self._boundary is not None and not self._boundary.accepts(estimate, self.surroundings.peers.trail.position):
             return _NO_WORLD_POSE
-        return None
+        return find_lost_team(estimate.robot, self.surroundings.peers.records.values())
 
     def _find_walls(self, estimate: Estimate, radius: float) -> tuple[list[Points], list[Caution]]:
         """Return the mapped walls nearby. A robot that has lost its world pose among them may be near one."""
@@ -235,6 +252,16 @@ def check_estimate(estimate: Estimate) -> None:
     """Raise TypeError for anything but an estimate."""
     if type(estimate) is not Estimate:
         expect(estimate, Estimate, "the guard takes an Estimate, as guard.filter(localizer.predict(now), v, omega)")
+
+
+def _find_top_speeds(
+    permit: Permit | None, cautions: Iterable[Caution], brakes: Brakes
+) -> Iterator[tuple[float, Intervention]]:
+    """Yield each speed in m/s that applies in every direction, with its reason."""
+    if permit is not None and (limit := permit.speed_limit) is not None:
+        yield limit, Intervention(InterventionCause.PERMIT, f"the permit limits the speed to {limit:g} m/s")
+    for room, why in cautions:
+        yield max(brakes.speed(room), TUNING.harmless_speed), why
 
 
 def _explain_age(age: float) -> Intervention:

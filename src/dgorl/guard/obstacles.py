@@ -28,10 +28,12 @@ _WIDEST = float(_NORMAL[-1])
 
 Vectors = NDArray[np.complex128]
 
+_OF_KNOWN_BEARING = InterventionCause.PEER, InterventionCause.BOUNDARY, InterventionCause.WALL
 _SUBJECTS = {
     InterventionCause.BOUNDARY: "the boundary is",
     InterventionCause.WALL: "a wall of the site map is",
     InterventionCause.POINT: "one of the given points is",
+    InterventionCause.CONTACT: "the robot has pushed without advancing, and what it has touched is",
     InterventionCause.LOAD: "the load of {} is",
     InterventionCause.PEER: "{} is",
     InterventionCause.UNLOCATED_PEER: "by the distance and the age of its ranges, {} may be",
@@ -63,6 +65,8 @@ class Obstacle(Struct, frozen=True):
     clearance: float | None = None
     """The distance that a path keeps from each of those, if that is not the ``radius``."""
     remark: str = ""
+    share: float = 1.0
+    """The robot stops within this share of the gap, and leaves the rest to a peer that cannot see its motion."""
 
     def sample(self) -> tuple[Vectors, Vectors]:
         """Return ``SAMPLES`` equally probable positions and velocities."""
@@ -151,7 +155,8 @@ def select_limiting(obstacles: Sequence[Obstacle], brakes: Brakes, speed: float)
 
 
 def _find_closing_speed(obstacle: Obstacle, brakes: Brakes) -> float:
-    return brakes.speed(obstacle.distance - obstacle.radius - brakes.distance(obstacle.approach))
+    gap = obstacle.distance - obstacle.radius
+    return brakes.speed(min(gap - brakes.distance(obstacle.approach), obstacle.share * gap))
 
 
 def _find_top_speed(obstacle: Obstacle, brakes: Brakes) -> float:
@@ -174,7 +179,7 @@ def find_speed_limits(obstacles: Sequence[Obstacle], brakes: Brakes, forward: co
         retreat = min(max(TUNING.retreat_gain * depth, 0.0), TUNING.largest_retreat)
         creep_cosine = TUNING.creep_cosine + impatience - TUNING.creep_retreat * retreat * abs(direction)
         creep = TUNING.creep_speed
-        if each.cause in (InterventionCause.PEER, InterventionCause.BOUNDARY):  # A car may have to drive along it.
+        if each.cause in _OF_KNOWN_BEARING:  # A car may have to drive along it.
             creep = TUNING.creep_speed if impatience else 0.0
             creep_cosine = min(impatience - retreat, 0.0)
         moments = direction.real, direction.imag, axis.real, axis.imag

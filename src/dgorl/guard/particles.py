@@ -148,11 +148,11 @@ class Particles:
             headings[::2] = turned[::2]
         self._start(name, center + positions, headings, _Row())
 
-    def start_at(self, name: str, place: Place, coasting_s: float) -> None:
+    def start_at(self, name: str, place: Place, coasting_s: float, speed_share: float) -> None:
         """Start the particles of a peer whose odometry has ended. It may have kept its velocity for this long."""
         positions, headings = self._scatter(place)
         share = self._noise.uniform[self._draw()]
-        speeds = np.where(share > 0.5, abs(place.velocity), 0.0) + _STANDING
+        speeds = np.where(share > 0.5, abs(place.velocity) / max(speed_share, 1.0), 0.0) + _STANDING
         row = _Row(place.sigmas[0] ** 2, has_odometry=False)
         self._start(name, positions + place.velocity * coasting_s * share, headings * speeds, row)
 

@@ -76,7 +76,8 @@ class PeerList:
 
     def find_ring(self, record: PeerRecord, peer: PeerEstimate | None, reach_m: float) -> Caution | None:
         """Return how near a silent peer may be. Its last range leaves a ring, which its travel widens."""
-        if record.ranges.distance == inf or record.unheard_m > TUNING.out_of_reach_m or is_far(peer, reach_m):
+        has_left = record.unheard_m > TUNING.out_of_reach_m and not record.is_garbled
+        if record.ranges.distance == inf or has_left or is_out_of_reach(record, peer, reach_m):
             return None
         width = record.contact + record.lever_arm + TUNING.range_margin_m + record.unheard_m + self.find_drift(record)
         room = abs(abs(self.trail.position - record.ring_center) - record.ranges.distance) - width
@@ -85,9 +86,9 @@ class PeerList:
         return Caution(room, Intervention(InterventionCause.SILENT_PEER, reason, record.name))
 
 
-def is_far(peer: PeerEstimate | None, reach_m: float) -> bool:
+def is_out_of_reach(record: PeerRecord, peer: PeerEstimate | None, reach_m: float) -> bool:
     """Return whether a peer that is not located is nevertheless known to be beyond a distance in meters."""
-    if peer is None or peer.pose is None or peer.covariance is None or peer.hypotheses:
+    if peer is None or peer.pose is None or peer.covariance is None or peer.hypotheses or record.is_garbled:
         return False
     (xx, _, _), (_, yy, _), _ = peer.covariance.tolist()
     return bool(abs(complex(*peer.pose[:2])) - 3 * abs(xx + yy) ** 0.5 > reach_m)

@@ -70,6 +70,15 @@ class PeerRecord:
     """Its speed in m/s when its odometry was last known."""
     is_hanging: bool = False
     """Whether its link only repeats itself although the robots move. The estimator may still believe that link."""
+    is_garbled: bool = False
+    """Whether its newest range is recent and absurd."""
+    is_member: bool = False
+    """Whether it is a robot whose odometry this robot has received."""
+    silent_s: float = 0.0
+    """The age of its newest data."""
+    is_ranged: bool = False
+    was_near: bool = False
+    """Whether its radio and this robot's measure each other, and whether it has been within their reach."""
 
     @property
     def is_tag(self) -> bool:
@@ -97,6 +106,21 @@ class PeerRecord:
         self.is_located = False
         if peer is not None:
             self._take_pose(peer, step)
+            self._take_membership(peer)
+        self.silent_s = step.estimate.stamp - self.data_end
+
+    def _take_membership(self, peer: PeerEstimate) -> None:
+        if peer.reason_code is ReasonCode.OUTSIDE_NEIGHBORHOOD:
+            self.is_member = False
+        elif peer.measurement_age is None and peer.age < TUNING.same_split_s:
+            self.is_member = True
+        if self.evidence.distance is not None:
+            self.is_ranged = True
+        elif self.is_located and peer.pose is not None:
+            distance = hypot(*peer.pose[:2])
+            self.was_near |= distance < TUNING.out_of_reach_m
+            is_overdue = self.data_end - self.ranges.heard_at > TUNING.patience_s
+            self.is_ranged &= not (is_overdue and distance < TUNING.reach_m)
 
     def _has_moved(self, trail: Trail) -> bool:
         """Return whether the two robots have moved too far for their last range to hold."""
@@ -107,6 +131,8 @@ class PeerRecord:
         has_status = peer.status is Status.TRACKED or peer.status is Status.POSITION
         is_recent = age < TUNING.oldest_peer_odometry_s
         self.is_located = has_status and is_recent and peer.pose is not None and not self.is_hanging
+        if self.is_garbled and peer.pose is not None:  # The estimator may have come to believe that link.
+            self.is_located &= not self.ranges.is_absurd(hypot(*peer.pose[:2]))
         trail = step.trail
         end = step.estimate.stamp - age
         seen = Sighting(peer, end, trail.position, trail.heading, trail.travel_m, step.estimate)
@@ -127,7 +153,8 @@ class PeerRecord:
         now = step.estimate.stamp
         twist = fresh.twist if fresh.twist_age < TUNING.oldest_peer_odometry_s else None
         room = max(ranges.distance - self.late_m - self.contact - TUNING.least_gap_m, 0.0)
-        speed_share = min(TUNING.near_speed_share + TUNING.near_speed_gain * room, 1.0)
+        largest_share = max(self.body.speed, 1.0)
+        speed_share = min(TUNING.near_speed_share + TUNING.near_speed_gain * room, largest_share)
         speed = speed_share * TUNING.peer_speed if twist is None else hypot(twist[0], twist[1])
         ranges.move(abs(step.motion) + speed * step.elapsed_s, step.elapsed_s)
         measured = ranges.take(fresh, now)
@@ -142,7 +169,7 @@ class PeerRecord:
             self.late_s = late_s = max(now - ranges.stamp - TUNING.cycle_s, 0.0)
             if twist is None:
                 late_motion = complex(late_s * speed_share)
-                self.unheard_m = late_s * speed_share * self.body.speed
+                self.unheard_m = late_s * speed_share / largest_share * self.body.speed
             elif late_s:
                 motion, self.unheard_m = self.trail.since(now - late_s)
                 late_motion = motion / self.trail.heading
@@ -157,5 +184,6 @@ class PeerRecord:
         elif now - ranges.heard_at < TUNING.oldest_own_odometry_s:  # By then, its own guard has stopped it.
             self.unheard_m += step.elapsed_s * min(self.speed, self.body.speed)
         is_silent = now - ranges.heard_at > (TUNING.oldest_peer_odometry_s if twist is None else TUNING.silence_s)
+        self.is_garbled = ranges.absurd_at > max(ranges.stamp, now - TUNING.horizon_s)
         sigma = TUNING.range_sigma_m + self.lever_arm / 2
         self.evidence = Evidence(twist, measured, sigma, is_silent, speed_share, late_s, -self.late_center, late_motion)

@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from dgorl.guard.gaits import TIMES, Gait
+from dgorl.guard.intervention import InterventionCause
 from dgorl.guard.lookout import Scene
 from dgorl.guard.obstacles import SAMPLES, Obstacle, Vectors, look_along
 from dgorl.guard.points import Points
@@ -76,6 +77,10 @@ class Planner:
         allowed = np.minimum(np.minimum(look_along(limits, gait.directions), look_along(limits, gait.starts)), speed)
         allowed *= gait.is_possible
         near = [each for each in scene.obstacles if _can_meet(each, speed * TUNING.horizon_s)]
+        if scene.points and all(each.cause is InterventionCause.WALL for each in near):
+            # The way back from a narrow passage always allows more speed, which is no reason to take it.
+            is_onward = np.abs(gait.directions - gait.directions[0]) < TUNING.rolling_turn_rad
+            allowed = np.minimum(allowed, max(allowed[is_onward].max(), TUNING.harmless_speed))
         is_fastest = gait.is_possible[0] and allowed[0] >= allowed.max()
         if is_fastest and _is_free(gait, axis, near, scene.points):
             self._last = None
@@ -129,8 +134,9 @@ def _rate(paths: Vectors, peers: _Peers | None, points: Sequence[Points]) -> Arr
     for each in points:
         if not each.radius:  # It only marks where an obstacle may be.
             continue
-        room = min(each.radius + TUNING.wall_gap_m, float(np.abs(each.positions).min()))
-        is_free *= _forgive(room - np.abs(paths[..., None] - each.positions.astype(np.complex64)).min(axis=-1))
+        positions = each.positions.astype(np.complex64)
+        rooms = np.minimum(each.radius + TUNING.wall_gap_m, np.abs(positions))
+        is_free *= _forgive((rooms - np.abs(paths[..., None] - positions)).max(axis=-1))
     ratings: Array = _WEIGHTS @ is_free
     return ratings
 

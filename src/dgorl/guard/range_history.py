@@ -34,11 +34,19 @@ class RangeHistory:
         self._lowest = -inf
         self._highest = inf
         """The bounds that the motion puts on the next range."""
+        self._farthest = inf
+        """The same upper bound, which a few ranges that are far too short do not lower."""
+        self.absurd_at = -inf
+        """The time of the last range that was far above that."""
 
     @property
     def present_distance(self) -> float:
         """The distance in meters if half of the travel since the newest range has led closer."""
         return max(self.distance - self.travel_m / 2, 0.0)
+
+    def is_absurd(self, distance: float) -> bool:
+        """Return whether neither motion nor an obstacle can have made the distance so many meters long."""
+        return distance > self._farthest + TUNING.largest_jump_m
 
     def move(self, travel_m: float, elapsed_s: float) -> None:
         """Note that the two robots have together traveled this far."""
@@ -46,16 +54,20 @@ class RangeHistory:
         self.travel_m += travel_m
         self._lowest -= travel_m
         self._highest += travel_m
+        self._farthest += travel_m
         if self._excess:
             self._excess *= exp(-elapsed_s / TUNING.excess_s)
 
     def take(self, fresh: FreshData, now: float) -> float | None:
         """Take the fresh data of ``now`` seconds. Return the corrected mean of the new ones, if any."""
-        since = self.stamp + SAME_TIME_S
+        before = self.stamp
+        since = max(before, self.absurd_at) + SAME_TIME_S
         total = 0.0
         count = 0
         for index, (age, distance) in enumerate(fresh.ranges):
-            if now - age > since and isfinite(distance):
+            if now - age > since and self.is_absurd(distance - TUNING.carrying_speed * (now - age - since)):
+                self.absurd_at = now - age
+            elif now - age > since and isfinite(distance):
                 if now - age - self.stamp > TUNING.silence_s:
                     self._last.clear()
                 self._last.append(distance)
@@ -79,5 +91,7 @@ class RangeHistory:
         self._excess = min(max(self._excess + surplus - deficit, 0.0), TUNING.largest_excess_m)
         self._highest = min(self._highest + surplus, median)
         self._lowest = max(self._lowest - deficit, median)
+        fallen = self._farthest - TUNING.carrying_speed * (self.stamp - before) if before > -inf else median
+        self._farthest = max(median, fallen)
         self.distance = max(min(median, newest) - self._excess, 0.0)
         return max(min(max(total / count, lowest), median + noise) - self._excess, 0.0)

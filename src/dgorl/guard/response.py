@@ -1,7 +1,7 @@
 """How a base follows its commands, measured from these commands and the odometry."""
 
 from bisect import bisect_right
-from math import exp, inf
+from math import copysign, exp, hypot, inf
 
 from dgorl.estimate import Estimate
 from dgorl.guard.trail import Twist
@@ -45,16 +45,19 @@ class Latency:
             outdated = bisect_right(self._stamps, now - _DELAYS[-1] - TUNING.oldest_own_odometry_s) - 1
             del self._stamps[1 : outdated + 1], self._commands[:outdated], self._turn_rates[:outdated]
 
-    def find_pending_turn(self, now: float) -> float:
-        """Return the angle by which a slow base will still turn before a command at ``now`` seconds takes effect."""
+    def find_pending(self, now: float) -> tuple[float, float]:
+        """Return how far a slow base will still drive and turn before a command at ``now`` seconds takes effect."""
         since = now - self.excess_s
+        travel_m = 0.0
         turn = 0.0
-        for stamp, turn_rate in zip(reversed(self._stamps), reversed(self._turn_rates), strict=True):
-            turn += turn_rate * max(now - max(stamp, since), 0.0)
-            now = min(now, stamp)
+        for index in reversed(range(len(self._stamps))):
+            seconds = max(now - max(self._stamps[index], since), 0.0)
+            travel_m += abs(self._commands[index]) * seconds
+            turn += self._turn_rates[index] * seconds
+            now = min(now, self._stamps[index])
             if now <= since:
                 break
-        return turn
+        return travel_m, turn
 
     def command_at(self, stamp: float) -> complex:
         """Return the command that was valid at a time of the last few seconds."""
@@ -107,30 +110,39 @@ class DeadBand:
     def __init__(self) -> None:
         self.speed = 0.0
         """The highest speed in m/s that the wheels have ignored lately."""
+        self.widest = TUNING.widest_dead_band
+        """Wheels that ignore this speed do not drive in this direction at all."""
         self._found_at = -inf
         self._ignored_s = 0.0
         self._ignored_speed = 0.0
         self._owed_m = 0.0
         """The distance by which the wheels are behind the slow commands."""
         self._is_moving = False
+        self.has_moved = False
 
     def take(self, now: float, elapsed_s: float, commanded: float, measured: float) -> None:
         """Take a speed along this direction that should have taken effect by ``now`` seconds, and the measured one."""
         if not 0 <= now - self._found_at < TUNING.dead_band_memory_s:
             self.speed = 0.0
+        self.has_moved |= min(commanded, measured) > _STANDING
         if abs(measured) > _STANDING or commanded < 0:
             self._ignored_s = 0.0
         elif commanded > max(self.speed, 2 * _STANDING):
             self._ignored_speed = min(self._ignored_speed, commanded) if self._ignored_s else commanded
             self._ignored_s += elapsed_s
         if self._ignored_s > TUNING.ignored_s:
-            self.speed = min(self._ignored_speed, TUNING.widest_dead_band)
+            self.speed = min(self._ignored_speed, self.widest)
             self._found_at = now
             self._ignored_s = 0.0
 
+    def close(self, now: float) -> None:
+        """Note at ``now`` seconds that the base does not drive in this direction at all."""
+        self.speed = TUNING.widest_dead_band
+        self._found_at = now
+
     def allows(self, speed: float) -> bool:
         """Return whether the wheels may follow a robot that wants a speed in m/s."""
-        return self.speed < min(speed, TUNING.widest_dead_band)
+        return self.speed < min(speed, self.widest)
 
     def overcome(self, speed: float, fastest: float, elapsed_s: float) -> float:
         """Return a speed up to ``fastest`` that the wheels follow, or zero. On average, it is the given one."""
@@ -143,6 +155,35 @@ class DeadBand:
         return least if self._is_moving and speed else 0.0
 
 
+class Traction:
+    """Notices that a base stands although it gets a speed which it has followed before. That is no dead band."""
+
+    def __init__(self) -> None:
+        self._least_followed = inf
+        self._followed_s = 0.0
+        self._followed = 0.0
+        """For how long the wheels have now followed their commands, and the fastest of those in m/s."""
+        self._pushed_s = 0.0
+
+    def is_held(self, commanded: float, measured: float, elapsed_s: float, *, is_stalled: bool) -> bool:
+        """Take a speed that should have taken effect and the measured one, and return whether the base is held back."""
+        follows = commanded > 2 * _STANDING and abs(measured - commanded) < commanded / 3 and not is_stalled
+        self._followed = max(self._followed, commanded) if follows else 0.0
+        self._followed_s = self._followed_s + elapsed_s if follows else 0.0
+        if self._followed_s > TUNING.ignored_s:
+            self._least_followed = min(self._least_followed, self._followed)
+            self._followed = self._followed_s = 0.0
+        if measured > _STANDING and not is_stalled:
+            self._pushed_s = 0.0
+        elif commanded >= (2 * _STANDING if is_stalled else self._least_followed):
+            self._pushed_s += elapsed_s
+        if self._pushed_s <= TUNING.pushing_s:
+            return False
+        self._pushed_s = 0.0
+        self._least_followed = inf  # The dead band may have grown instead, as it does with a weak battery.
+        return True
+
+
 class Response:
     """What the guard has measured of one base."""
 
@@ -152,7 +193,11 @@ class Response:
         self.backward = DeadBand()
         self._spin = DeadBand()
         """That of a turn on the spot, as the speed of a wheel."""
+        self._traction = Traction()
+        self.push = 0j
+        """The unit vector along which the base has just been found to push without advancing, or zero."""
         self._knows_turns = False
+        self._stands = True
         self._now = -inf
         self._elapsed_s = 0.0
 
@@ -160,18 +205,36 @@ class Response:
         """Compare the odometry in the next estimate with the commands so far, for a base with so many m/s²."""
         self._now = estimate.stamp + estimate.age
         self._elapsed_s = elapsed_s
+        vx, vy, omega = estimate.twist
+        self._stands = hypot(vx, vy) + abs(omega) * _HALF_TRACK_M <= _STANDING
         own = estimate.fresh.get(estimate.robot)
-        if own is None or own.twist is None or estimate.stalled:
+        self.push = 0j
+        if own is None or own.twist is None:
             return
         velocity = complex(*own.twist[:2])
         stamp = estimate.stamp - own.twist_age
-        self.latency.take_odometry(stamp, velocity, acceleration)
+        if not estimate.stalled:
+            self.latency.take_odometry(stamp, velocity, acceleration)
         commanded = self.latency.command_at(stamp - self.latency.seconds)
         along = commanded.real if not commanded.imag else abs(commanded)
-        self.forward.take(self._now, elapsed_s, along, abs(velocity))
-        self.backward.take(self._now, elapsed_s, -along, abs(velocity))
+        if self._traction.is_held(abs(commanded), abs(velocity), elapsed_s, is_stalled=estimate.stalled):
+            self._explain_hold(commanded, self.forward if along > 0 else self.backward)
+        if estimate.stalled:
+            return
+        forward = velocity.real if not commanded.imag else abs(velocity)
+        self.forward.take(self._now, elapsed_s, along, forward)
+        self.backward.widest = min(max(TUNING.usual_dead_band, 2 * self.forward.speed), TUNING.widest_dead_band)
+        self.backward.take(self._now, elapsed_s, -along, -forward)
         spin = 0.0 if commanded else self.latency.turn_rate_at(stamp - self.latency.seconds)
         self._spin.take(self._now, elapsed_s, abs(spin) * _HALF_TRACK_M, abs(own.twist[2]) * _HALF_TRACK_M)
+
+    def _explain_hold(self, commanded: complex, band: DeadBand) -> None:
+        """Something is in the way, unless the base has never driven in this direction."""
+        if band.has_moved:
+            band.speed = 0.0
+            self.push = commanded / abs(commanded)
+        else:
+            band.close(self._now)
 
     def find_twist(self, estimate: Estimate) -> Twist:
         """Return the robot's present twist: that of its estimate, or that of its commands if its odometry is late."""
@@ -188,25 +251,32 @@ class Response:
 
     def find_pending_turn(self) -> float:
         """Return the angle by which the base will still turn before the next command takes effect."""
-        return self.latency.find_pending_turn(self._now)
+        return self.latency.find_pending(self._now)[1]
 
-    def drive(self, v: float, omega: float, fastest: float, fastest_turn: float) -> tuple[float, float]:
-        """Note the command of a wheeled robot, and return the one within these limits that its wheels will follow."""
-        if not v:
-            wheel = abs(omega) * _HALF_TRACK_M
-            if (followed := self._spin.overcome(wheel, fastest_turn * _HALF_TRACK_M, self._elapsed_s)) != wheel:
-                omega *= followed / wheel
-        return self.send(complex(v), omega, fastest).real, omega
+    def find_pending_travel(self) -> float:
+        """Return the distance in meters that it will still drive until then."""
+        return self.latency.find_pending(self._now)[0]
 
-    def send(self, velocity: complex, turn_rate: float | None, fastest: float) -> complex:
-        """Note a command, and return the velocity up to ``fastest`` in m/s with which the wheels will follow it.
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether the base stands, and no earlier command will move it again."""
+        travel_m, turn = self.latency.find_pending(self._now)
+        return self._stands and travel_m + abs(turn) * _HALF_TRACK_M <= _STANDING * self.latency.excess_s
 
-        The turn rate is None if it does not pass through the guard.
-        """
-        self._knows_turns = turn_rate is not None
+    def spin(self, turn_rate: float, fastest: float) -> float:
+        """Return the turn rate up to ``fastest`` in rad/s with which the wheels will follow a turn on the spot."""
+        wheel = abs(turn_rate) * _HALF_TRACK_M
+        followed = self._spin.overcome(wheel, fastest * _HALF_TRACK_M, self._elapsed_s)
+        return turn_rate if followed == wheel else copysign(min(followed / _HALF_TRACK_M, fastest), turn_rate)
+
+    def find_gain(self, velocity: complex, fastest: float) -> float:
+        """Return the factor on a velocity with which the wheels will follow it, at up to ``fastest`` in m/s."""
         band = self.backward if velocity.real < 0 and not velocity.imag else self.forward
         speed = abs(velocity)
-        if (followed := band.overcome(speed, fastest, self._elapsed_s)) != speed:
-            velocity *= followed / speed
+        followed = band.overcome(speed, fastest, self._elapsed_s)
+        return 1.0 if followed == speed else followed / speed
+
+    def note_command(self, velocity: complex, turn_rate: float | None) -> None:
+        """Note what the base gets. The turn rate is None if it does not pass through the guard."""
+        self._knows_turns = turn_rate is not None
         self.latency.note_command(self._now, velocity, turn_rate or 0.0)
-        return velocity

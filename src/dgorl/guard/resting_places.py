@@ -1,16 +1,23 @@
-"""Remembers in the team frame where a robot has lost its power. That frame drifts far less than raw odometry."""
+"""Remembers in the team frame where a silent robot has stopped. That frame drifts far less than raw odometry.
+
+A robot whose ranges have ended with its data has lost its power. One without ranges may only have lost its team, and
+then drives on until it notices that.
+"""
 
 from cmath import rect
 from dataclasses import dataclass
 from math import hypot, inf
+from typing import NamedTuple
 
 import numpy as np
 
 from dgorl.estimate import Estimate, TeamPose
 from dgorl.geometry.ellipse import major_sigma
 from dgorl.guard.drift import Drift
-from dgorl.guard.intervention import InterventionCause
+from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.located import to_place
+from dgorl.guard.obstacles import Brakes
+from dgorl.guard.peer_list import Caution
 from dgorl.guard.peer_record import PeerRecord, Sighting
 from dgorl.guard.points import Points
 from dgorl.guard.tuning import TUNING
@@ -26,51 +33,88 @@ class _Place:
     drift: Drift | None = None
     """That of the frame since the peer fell silent."""
     waited_s: float = 0.0
+    held_s: float = 0.0
+    """For how long the robot has been before that place, and has found no way around the region that surrounds it."""
+
+
+class Resting(NamedTuple):
+    """Where a silent peer may stand. The ``caution`` applies while a robot crosses the region around that place."""
+
+    points: list[Points]
+    caution: Caution | None = None
 
 
 class RestingPlaces:
-    """The places of the located peers whose data and ranges have ended at once, and within reach."""
+    """The places of the peers without ranges whose data has ended, and of those that have lost both within reach."""
 
     def __init__(self) -> None:
         self._places: dict[str, _Place] = {}
         self._farthest_m = 0.0
         """The longest range so far. A peer that falls silent near that distance may only have left."""
 
-    def take(self, record: PeerRecord, estimate: Estimate, elapsed_s: float) -> Points | None:
-        """Take a peer's newest record. Return its place as an obstacle, if it rests at one that is still known."""
+    def take(self, record: PeerRecord, estimate: Estimate, elapsed_s: float, brakes: Brakes) -> Resting | None:
+        """Take a peer's newest record. Return where it rests, if it does so at a place that is still known."""
         if self._farthest_m < record.ranges.distance < inf:
             self._farthest_m = record.ranges.distance
-        if record.is_located or record.location is None or record.is_tag or not self._rests(record):
+        has_lost_team = record.is_member and not record.is_ranged and record.silent_s > TUNING.silence_s
+        sighting = record.sighting if has_lost_team else record.location
+        if record.is_located or sighting is None or not (has_lost_team or self._rests(record)):
             return None
         own = estimate.team_pose
-        if own is None or (own_then := record.location.estimate.team_pose) is None:
+        if own is None or (own_then := sighting.estimate.team_pose) is None:
             return None
         place = self._places.get(record.name)
-        if place is None or place.sighting is not record.location:
-            place = self._places[record.name] = _Place(record.location, own_then)
-        if (own.frame, own.jumps) != (place.own.frame, place.own.jumps) or place.waited_s > TUNING.longest_wait_s:
+        if place is None or place.sighting is not sighting:
+            place = self._places[record.name] = _Place(sighting, own_then)
+        if (own.frame, own.jumps) != (place.own.frame, place.own.jumps):
             return None
-        found = _locate(place, record, estimate, own)
-        if found is not None:
-            is_near = abs(found.positions[0]) < found.radius + TUNING.silent_gap_m
+        unaware_s = TUNING.silence_s + brakes.reaction_s if has_lost_team else 0.0
+        if (found := _locate(place, record, estimate, own, unaware_s)) is None:
+            return None
+        if place.waited_s <= TUNING.longest_wait_s:
+            is_near = np.abs(found.positions).min() < found.radius + TUNING.silent_gap_m
             place.waited_s = place.waited_s + elapsed_s if is_near else 0.0
-        return found
+        likely = [found] if place.waited_s <= TUNING.longest_wait_s else []
+        if not has_lost_team:
+            return Resting(likely) if likely else None
+        region = found._replace(positions=found.positions[:1], radius=found.radius + _find_travel(record, unaware_s))
+        room = abs(complex(region.positions[0])) - region.radius
+        if room > TUNING.silent_gap_m:
+            place.held_s = 0.0
+        elif room < 0 or hypot(*estimate.twist[:2]) < TUNING.creep_speed:
+            place.held_s += elapsed_s
+        if place.held_s < TUNING.patience_s:
+            return Resting([region])
+        reason = f"{record.name} has fallen silent, and may have stopped anywhere around here"
+        return Resting(likely, Caution(room, Intervention(InterventionCause.SILENT_PEER, reason, record.name)))
 
     def _rests(self, record: PeerRecord) -> bool:
-        assert record.location is not None
+        if record.location is None or record.is_tag:
+            return False
         is_mute = record.evidence.is_silent and record.evidence.twist is None and not record.is_hanging
         has_ended_at_once = abs(record.ranges.heard_at - record.location.stamp) < TUNING.oldest_own_odometry_s
         reach_m = max(TUNING.out_of_reach_m, TUNING.reach_share * self._farthest_m)
         return is_mute and has_ended_at_once and record.ranges.distance < reach_m
 
 
-def _locate(place: _Place, record: PeerRecord, estimate: Estimate, own: TeamPose) -> Points | None:
+def _find_travel(record: PeerRecord, unaware_s: float) -> float:
+    """Return how many meters a peer can get if it speeds up for this long, and then brakes."""
+    body = record.body
+    speed = min(record.speed, body.speed)
+    fastest = min(speed + body.deceleration * unaware_s, body.speed)
+    return fastest * unaware_s + (fastest**2 - (fastest - speed) ** 2) / (2 * body.deceleration)
+
+
+def _locate(place: _Place, record: PeerRecord, estimate: Estimate, own: TeamPose, unaware_s: float) -> Points | None:
+    """Return the places at which a peer has probably stopped, if it may have kept its velocity for this long."""
     sighting = place.sighting
     if (seen := to_place(sighting, sighting.position)) is None:
         return None
     coasted = seen.velocity * TUNING.coasting_s / 2
     x, y, heading = place.own.pose.tolist()
-    position = complex(x, y) + (seen.position + coasted) / sighting.heading * rect(1.0, heading)
+    axis = rect(1.0, heading) / sighting.heading
+    position = complex(x, y) + (seen.position + coasted) * axis
+    onward = seen.velocity * axis * (np.linspace(0.0, unaware_s, 5) if unaware_s else np.zeros(1))
     sigma = hypot(max(seen.sigmas), abs(coasted), _find_sigma(place.own), _find_sigma(own))
     if own.frame != WORLD and own.propagated_by is None:  # The σ of a propagated frame includes its drift.
         place.drift = place.drift or Drift()
@@ -79,7 +123,7 @@ def _locate(place: _Place, record: PeerRecord, estimate: Estimate, own: TeamPose
     if sigma > TUNING.forgotten_sigma_m:
         return None
     x, y, heading = own.pose.tolist()
-    ahead = np.array([(position - complex(x, y)) * rect(1.0, -heading)])
+    ahead = (position + onward - complex(x, y)) * rect(1.0, -heading)
     radius = record.contact + TUNING.silent_margin_m + TUNING.pose_sigmas * sigma
     return Points(InterventionCause.SILENT_PEER, ahead, radius, None, record.name)
 

@@ -14,7 +14,7 @@ from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.located import Located, is_precise, read_pose, to_obstacle, to_place
 from dgorl.guard.obstacles import Brakes, Obstacle, Vectors
 from dgorl.guard.particles import Particles, Place, Summary
-from dgorl.guard.peer_list import Caution, Contact, PeerList, is_far
+from dgorl.guard.peer_list import Caution, Contact, PeerList, is_out_of_reach
 from dgorl.guard.peer_record import PeerRecord
 from dgorl.guard.points import Points
 from dgorl.guard.resting_places import RestingPlaces
@@ -57,21 +57,21 @@ class Surroundings:
         now = estimate.stamp
         self.started_at = min(self.started_at, now)
         records = self.peers.records
-        beyond_m = room_m + TUNING.reach_m
         obstacles = []
         unplaced = {}
+        crossed = []
         self.regions = []
         for name, record in records.items():
             peer = estimate.peers.get(name)
-            reach_m = record.contact + beyond_m + record.late_m + record.blockage_m
-            located = self._locate(record, peer, estimate) if peer is not None and record.is_located else None
+            reach_m = _find_reach(record, brakes, room_m)
+            located = self._locate(record, peer, estimate) if peer is not None and _has_pose(record, peer) else None
             if peer is not None and located is not None and abs(located.position) < reach_m:
                 obstacles.append(to_obstacle(record, peer, located))
             self._start_or_drop(record, now, reach_m, is_located=located is not None)
-            resting = self._resting_places.take(record, estimate, step.elapsed_s)
-            if resting is not None:
-                self.regions.append(resting)
-            elif located is None and record.evidence.is_silent and not is_far(peer, reach_m):
+            if (resting := self._resting_places.take(record, estimate, step.elapsed_s, brakes)) is not None:
+                self.regions += resting.points
+                crossed.append(resting.caution)
+            elif located is None and record.evidence.is_silent and not is_out_of_reach(record, peer, reach_m):
                 unplaced[name] = self.peers.find_ring(record, peer, reach_m) or self._await_ranges(record, now)
         for name in self._watches.keys() - records.keys():
             self._particles.drop(name)
@@ -84,11 +84,12 @@ class Surroundings:
             for name, summary in zip(names, summaries, strict=True):
                 if (obstacle := self._follow(records[name], summary, now)) is not None:
                     obstacles.append(obstacle)
-                    if name in unplaced and not records[name].is_hanging:
+                    if name in unplaced and not (records[name].is_hanging or records[name].is_garbled):
                         del unplaced[name]
                         self.regions.append(self._find_region(records[name], summary))
-        self.cautions = list(filter(None, unplaced.values()))
-        return [each for each in obstacles if not self._passes_over(each, estimate, brakes, radius)]
+        self.cautions = list(filter(None, [*unplaced.values(), *crossed]))
+        obstacles = [each for each in obstacles if not self._passes_over(each, estimate, brakes, radius)]
+        return [_share_gap(each, records[each.name or ""]) for each in obstacles]
 
     def _passes_over(self, obstacle: Obstacle, estimate: Estimate, brakes: Brakes, radius: float) -> bool:
         """Return whether a peer is at another level. Its range then still limits the speed, in case it is not."""
@@ -126,6 +127,8 @@ class Surroundings:
             # Very late ranges would contradict a wrong pose too late.
             if watch.misfit_m > TUNING.contradiction_m or evidence.late_s > TUNING.oldest_estimate_s:
                 watch.doubted_until = estimate.stamp + TUNING.doubt_s
+        if not record.is_located and sqrt(state.along + state.across) > TUNING.forgotten_sigma_m:
+            return None
         return state if evidence.is_silent or is_precise(peer, state) else None
 
     def _start_or_drop(self, record: PeerRecord, now: float, reach_m: float, *, is_located: bool) -> None:
@@ -149,7 +152,8 @@ class Surroundings:
             return
         place = to_place(record.location, self.peers.trail.position) if is_recent else None
         if place is not None and not is_located and (evidence.twist is None or is_unheard):
-            particles.start_at(name, place, min(unseen_s, TUNING.coasting_s) if is_unheard else unseen_s)
+            coasting_s = min(unseen_s, TUNING.coasting_s) if is_unheard else unseen_s
+            particles.start_at(name, place, coasting_s, evidence.speed_share)
         elif not evidence.is_silent:
             particles.start_on_ring(name, record.late_center, record.ranges.distance, place)
         watch.followed_at = now
@@ -219,3 +223,26 @@ class Surroundings:
         if not has_approached or gap > TUNING.least_gap_m or abs(motion) < TUNING.approach_m / 2:
             return None
         return Place(motion / abs(motion) * distance, (0.0, distance / 2), None, 0j)
+
+
+def _has_pose(record: PeerRecord, peer: PeerEstimate) -> bool:
+    """Return whether to follow a peer by its pose. Without ranges, a rough or late one is the best that is known."""
+    is_sole_evidence = not record.is_ranged and record.silent_s <= TUNING.silence_s and not peer.hypotheses
+    return record.is_located or (is_sole_evidence and record.location is not None)
+
+
+def _is_unannounced(record: PeerRecord) -> bool:
+    """Return whether a peer is a robot with ranges whose odometry is missing. It may lack this robot's too."""
+    return record.evidence.twist is None and not record.evidence.is_silent and (record.is_member or not record.is_tag)
+
+
+def _find_reach(record: PeerRecord, brakes: Brakes, room_m: float) -> float:
+    """Return the distance beyond which a peer does not matter to a robot that needs this much room to stop."""
+    gap_m = room_m + max(TUNING.reach_m, brakes.distance(min(record.speed, record.body.speed)) + TUNING.lost_m)
+    if _is_unannounced(record):
+        gap_m = max(gap_m, room_m / TUNING.gap_share + TUNING.reach_m / 2)
+    return record.contact + gap_m + record.late_m + record.blockage_m
+
+
+def _share_gap(obstacle: Obstacle, record: PeerRecord) -> Obstacle:
+    return replace(obstacle, share=TUNING.gap_share) if _is_unannounced(record) else obstacle

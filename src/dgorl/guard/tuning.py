@@ -35,8 +35,10 @@ class GuardTuning:
     """The errors fade within this much time of changing speed."""
     ignored_s: float = 0.6
     """The wheels ignore a command if they still stand this long after it should have taken effect."""
-    widest_dead_band: float = 0.25
+    widest_dead_band: float = 0.45
     """A base that ignores this speed in m/s does not drive in that direction at all."""
+    usual_dead_band: float = 0.25
+    """Nor does it reverse if it ignores this speed backward, and twice the one that it ignores forward."""
     dead_band_growth: float = 1.3
     short_move_m: float = 0.04
     """A short move has this factor of the ignored speed, and about this length."""
@@ -55,7 +57,11 @@ class GuardTuning:
     oldest_peer_odometry_s: float = 0.9
     """A peer with older odometry may move in any way. Live agents send theirs every 0.5 s."""
     silence_s: float = 1.2
-    """A peer without odometry and ranges for this long is taken to stand where it was."""
+    """A peer without odometry and ranges for this long has fallen silent."""
+    same_split_s: float = 10.0
+    """Peers that fall silent within this time count as one part of a split team."""
+    gap_share: float = 0.4
+    """Two robots that have ranges, but lack each other's odometry, each stop within this share of their gap."""
     largest_pose_sigma_m: float = 0.4
     largest_tag_sigma_m: float = 0.15
     """A more uncertain position says less about the next meter than the ranges do. A tag has no odometry."""
@@ -75,17 +81,32 @@ class GuardTuning:
     reach_share: float = 0.9
     """One that falls silent beyond that distance, and beyond this share of the longest range, may still be driving."""
     longest_wait_s: float = 60.0
-    """A robot waits this long before a dead peer's place in the team frame. Somebody may have taken the peer away."""
+    """A robot waits this long before a dead peer's place or a vanished echo. Somebody may have taken that away."""
     maneuver_room_m: float = 3.0
     """A robot that lacks the pose for its boundary may creep this far to find it. A maneuver needs that much room."""
     wall_gap_m: float = 0.05
-    """The gap to a mapped wall. It is small, so that a robot fits through doors."""
+    """The gap to a mapped wall or a point beside the robot. It is small, so that a robot fits through doors."""
+    middle_m: float = 0.1
+    """A robot is in the middle of a passage if its distances to both sides differ by less than this."""
+    blind_zone_m: float = 1.0
+    steady_echo_s: float = 1.0
+    """An echo that has lasted this long, and ends within that distance of the robot, has entered a blind zone."""
+    echo_sigmas: float = 3.0
+    """An echo within this many σ of a peer's body comes from that peer."""
+    pushing_s: float = 1.5
+    """A robot that pushes for this long without advancing has touched something."""
+    contact_memory_s: float = 10.0
+    """It tries again after this time, because an emergency stop feels the same."""
 
     unexplained_speed: float = 0.1
     """A distance may change this much faster than the odometry of both robots says, in m/s."""
     excess_s: float = 2.5
     largest_excess_m: float = 0.8
     """The excess of a reflection fades with this time constant, and is at most this long."""
+    largest_jump_m: float = 3.0
+    """No obstacle lengthens a range by this much at once, so such a range is ignored."""
+    carrying_speed: float = 3.0
+    """Nobody carries a robot faster, in m/s."""
 
     particles: int = 192
     renewal_s: float = 0.3
@@ -128,7 +149,8 @@ class GuardTuning:
     wander: float = 0.7
     """A peer without odometry has up to this speed in m/s, and turns by ``wander`` in rad/√s.
 
-    It changes its speed this often per second while it moves, and at the ``start_rate`` while it stands.
+    A body that is faster than 1 m/s has that many times the speed. It changes its speed this often per second while
+    it moves, and at the ``start_rate`` while it stands.
     """
     near_speed_share: float = 0.15
     near_speed_gain: float = 1.0

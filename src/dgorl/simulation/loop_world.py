@@ -30,7 +30,7 @@ class World:
     starts: Mapping[str, Sequence[float]]
     """The true initial pose (x, y, theta) of each robot, by name."""
     configuration: Configuration = field(default_factory=Configuration)
-    """The estimator's settings. Its `period` separates updates, and its `bodies` limit the commands.
+    """The estimator's settings. Its `period` separates updates, and its `bodies` give the robots' shapes.
 
     Each of its `antennas` measures ranges, also to its surveyed `beacons`.
     """

@@ -73,7 +73,10 @@ class SimulatedRobots:
         return dict(zip(self._names, twists, strict=True))
 
     def _obey(self, robot: str, command: Sequence[float], now: float) -> tuple[float, float, float]:
-        """Return the twist that a base tries to hold, given its troubles and its limits."""
+        """Return the twist that a base tries to hold, given its troubles and its turning radius.
+
+        A real base knows nothing of the speed and the turn rate that its body states, so it exceeds them if told to.
+        """
         world = self._world
         queue = self._commands[robot]
         due = (each.postpone(now) for each in world.find_lasting(LateCommands, now) if each.robot == robot)
@@ -83,11 +86,9 @@ class SimulatedRobots:
         v, *aside, omega = queue[0][1]
         for band in (each for each in world.find_lasting(DeadBand, now) if each.robot == robot):
             v, omega = band.apply(v, omega, (world.wheels or Wheels()).track)
-        body = self._bodies[robot]
         velocity = complex(v, *aside)
-        if abs(velocity) > body.speed:
-            velocity = body.speed * (velocity / abs(velocity))
-        limit = body.find_turn_rate(velocity.real)
+        radius = self._bodies[robot].turning_radius
+        limit = abs(v) / radius if radius else inf
         return velocity.real, velocity.imag, min(max(omega, -limit), limit)
 
     def _execute(self, wanted: Array) -> Array:

@@ -36,7 +36,7 @@ def test_a_robot_with_a_goal_in_the_team_frame_first_measures_its_gyro():
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_team_without_anchors_stays_inside_a_fence_whose_margin_grows(seed):
-    guard = Guard(boundary=[(-4, -4), (4, -4), (4, 4), (-4, 4)])
+    guard = Guard(boundary=[(-4, -4), (4, -4), (4, 4), (-4, 4)], boundary_frame="team")
     reasons = []
 
     def shuttle(estimate):
@@ -93,7 +93,7 @@ def test_an_outage_of_one_robot_leaves_the_others_their_network():
 
 @pytest.mark.parametrize("perfect", [False, True])
 def test_a_team_from_unknown_poses_reaches_its_goals_inside_a_fence(perfect):
-    guards = {name: Guard(boundary=[(-9, -9), (9, -9), (9, 9), (-9, 9)]) for name in PAIR}
+    guards = {name: Guard(boundary=[(-9, -9), (9, -9), (9, 9), (-9, 9)], boundary_frame="team") for name in PAIR}
     goals = {"r1": (5.0, -2.0), "r2": (5.0, 3.0)}
 
     def drive(estimate):

@@ -67,7 +67,9 @@ def test_the_latency_is_measured(delay_steps):
     response, base = Response(), Base(delay_steps=delay_steps)
     for k in range(200):
         response.take(base.estimate(), STEP_S, 1.0)
-        base.step(response.send(complex(0.2 + 0.4 * (k // 25 % 2)), 0.0, 0.6))
+        command = complex(0.2 + 0.4 * (k // 25 % 2))
+        response.note_command(command, 0.0)
+        base.step(command)
     assert response.latency.seconds == pytest.approx(delay_steps * STEP_S, abs=0.15)
 
 

@@ -179,7 +179,7 @@ class CommandGuard:
             return _STOP
         if self._body.sideways or wanted.vy:
             vx, vy = self._guard.filter_velocity(estimate, wanted.vx, wanted.vy)
-            omega = wanted.omega
+            omega = min(max(wanted.omega, -self._body.turn_rate), self._body.turn_rate)
         else:
             vx, omega = self._guard.filter(estimate, wanted.vx, wanted.omega)
             vy = 0.0
