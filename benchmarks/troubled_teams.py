@@ -3,7 +3,7 @@
 from cmath import phase, rect
 from collections.abc import Iterable
 from itertools import combinations, cycle, pairwise
-from math import cos, pi, sin
+from math import cos, pi
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
@@ -33,6 +33,8 @@ from dgorl.simulation.troubles import Trouble
 SIDE_M = 5.0
 CELL_M = 0.05
 SPEED = 0.5
+"""Faster teams have a larger floor."""
+FASTEST = 2.0
 STUCK_M = 0.3
 """A robot that drives less in the second half of a run is stuck."""
 
@@ -40,8 +42,9 @@ STUCK_M = 0.3
 class Roamer:
     """Visits goals by its odometry alone, so no true pose shapes its path. It passes either those or its commands."""
 
-    def __init__(self, start: np.ndarray, goals: np.ndarray, *, passes_goals: bool) -> None:
+    def __init__(self, start: np.ndarray, goals: np.ndarray, speed: float, *, passes_goals: bool) -> None:
         self.guard = Guard()
+        self._speed = speed
         self._passes_goals = passes_goals
         self._position = complex(*start[:2])
         self._heading = float(start[2])
@@ -54,10 +57,11 @@ class Roamer:
         body = look_up(estimate.bodies, estimate.robot)
         if self._passes_goals:
             go_to = self.guard.go_to_velocity if body.sideways else self.guard.go_to
-            return go_to(estimate, goal.real, goal.imag, SPEED)
+            return go_to(estimate, goal.real, goal.imag, self._speed)
         if body.sideways:
-            return *self.guard.filter_velocity(estimate, SPEED * cos(phase(goal)), SPEED * sin(phase(goal))), 0.0
-        speed = SPEED if body.turning_radius else SPEED * max(cos(phase(goal)), 0.0)
+            velocity = rect(self._speed, phase(goal))
+            return *self.guard.filter_velocity(estimate, velocity.real, velocity.imag), 0.0
+        speed = self._speed if body.turning_radius else self._speed * max(cos(phase(goal)), 0.0)
         turn_rate = min(body.find_turn_rate(speed), 1.0)
         return self.guard.filter(estimate, speed, float(np.clip(phase(goal), -turn_rate, turn_rate)))
 
@@ -106,9 +110,9 @@ def draw_bodies(random: np.random.Generator, names: list[str]) -> dict:
     return {"odometry": types, "bodies": {"default": {"deceleration": random.uniform(0.6, 1.5)}, **bodies}}
 
 
-def write_room(random: np.random.Generator, starts: np.ndarray, folder: Path) -> Path:
+def write_room(random: np.random.Generator, starts: np.ndarray, side_m: float, folder: Path) -> Path:
     """Write the map of a room around the robots' area, with a free-standing wall. Return its YAML file."""
-    half_m = SIDE_M / 2 + 1.0
+    half_m = side_m / 2 + 1.0
     axis = np.arange(-half_m - 0.5, half_m + 0.5, CELL_M) + CELL_M / 2
     cells = axis[None] + 1j * axis[::-1, None]
     while True:
@@ -127,28 +131,39 @@ def write_room(random: np.random.Generator, starts: np.ndarray, folder: Path) ->
 
 
 def run_troubled_team(seed: int, seconds: float = 60.0) -> Outcome:
-    """Run two or three robots, two of which have a trouble that begins in the first half. Every third has walls."""
+    """Run two or three robots, two of which have a trouble that begins in the first half. Every third has walls.
+
+    A third of the teams are fast, and a quarter have radios that measure only four anchors.
+    """
+    kind = np.random.default_rng([seed, 2])
+    anchors_only = bool(kind.random() < 1 / 4)
+    speed = kind.uniform(SPEED, FASTEST) if kind.random() < 1 / 3 else SPEED
+    side_m = SIDE_M * max(speed, 1.0)
     random = np.random.default_rng([seed, 1])
     names = [f"r{k + 1}" for k in range(2 + seed % 2)]
     while True:
-        starts = random.uniform(-1.0, 1.0, (len(names), 3)) * [SIDE_M / 2, SIDE_M / 2, pi]
+        starts = random.uniform(-1.0, 1.0, (len(names), 3)) * [side_m / 2, side_m / 2, pi]
         if all(np.hypot(*(a - b)[:2]) > 1.2 for a, b in combinations(starts, 2)):
             break
     troubles = tuple(draw_trouble(random, name, random.uniform(1.0, seconds / 2)) for name in names[:2])
-    goals = random.uniform(-SIDE_M / 2, SIDE_M / 2, (len(names), 30, 2))
+    goals = random.uniform(-side_m / 2, side_m / 2, (len(names), 30, 2))
     settings = draw_bodies(random, names)
+    if speed > SPEED:
+        settings["bodies"]["default"]["speed"] = speed
+    if anchors_only:
+        corners = (side_m / 2 + 0.8) * np.array([(-1, -1), (1, -1), (1, 1), (-1, 1)])
+        settings["beacons"] = {f"a{k + 1}": tuple(each) for k, each in enumerate(corners.tolist())}
     roamers = {
-        name: Roamer(start, own, passes_goals=bool(random.integers(2)))
+        name: Roamer(start, own, speed, passes_goals=bool(random.integers(2)))
         for name, start, own in zip(names, starts, goals, strict=True)
     }
     poses = {name: tuple(start) for name, start in zip(names, starts.tolist(), strict=True)}
-    wheels = Wheels(acceleration=settings["bodies"]["default"]["deceleration"])
+    wheels = Wheels(acceleration=settings["bodies"]["default"]["deceleration"], top_speed=2 * speed)
     with TemporaryDirectory() as folder:
-        floor = write_room(random, starts, Path(folder)) if seed % 3 == 2 else None
+        floor = write_room(random, starts, side_m, Path(folder)) if seed % 3 == 2 else None
         configuration = Configuration(site_map=floor, **settings)
-        loop = ClosedLoop(
-            poses, configuration, seed, wheels=wheels, troubles=troubles, floor=floor, known_starts=floor is not None
-        )
+        options = {"floor": floor, "known_starts": anchors_only or floor is not None, "anchors_only": anchors_only}
+        loop = ClosedLoop(poses, configuration, seed, wheels=wheels, troubles=troubles, **options)
         return judge(loop, loop.run(roamers, seconds), seconds)
 
 
