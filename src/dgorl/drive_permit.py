@@ -76,6 +76,11 @@ class StopReason(StrEnum):
 
     Clear the robot's path, because it creeps on after some seconds. Set that peer's pose.
     """
+    LOST_TEAM = "lost_team"
+    """It has lost the data of half of its team or more, and has no ranges to these robots. They may drive on.
+
+    Restore the network. If those robots are switched off, restart its agent and its controller after ten seconds.
+    """
 
 
 EXPLANATIONS = {
@@ -86,6 +91,10 @@ EXPLANATIONS = {
     StopReason.TRANSFORM_PENDING: "its corrected transform does not apply yet; wait a second",
     StopReason.SMALL_MARGIN: "its pose is too uncertain for the gap to a wall; drive it on by hand",
     StopReason.CLOSE_PEER: "a peer is close but not located there; it will creep on, so clear its path",
+    StopReason.LOST_TEAM: (
+        "it has lost its team, and no range shows where that drives; restore the network, or if the others are "
+        "switched off, restart its agent and its controller"
+    ),
 }
 """The explanations of the stops that no verdict explains."""
 
@@ -108,7 +117,7 @@ class Permit:
     margin: float | None
     """The margin to the walls, from 0 to 99, or None without a site map."""
     close_peers: tuple[str, ...]
-    """The peers whose ranges are short although they are not located that close. They need no world pose."""
+    """The peers that may be close although they are not located that close. They need no world pose."""
     has_world_frame: bool = True
     """Whether the team has a world frame. Without one, ``stop_reason`` is ``no_pose``, and ``may_drive`` is false."""
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from dgorl.body import USUAL_RADIUS_M, Body, look_up
-from dgorl.drive_permit import HARMLESS_SPEED, Permit, StopReason
+from dgorl.drive_permit import EXPLANATIONS, HARMLESS_SPEED, Permit, StopReason
 from dgorl.errors import expect
 from dgorl.estimate import Estimate
 from dgorl.guard.boundary import Boundary
@@ -23,7 +23,7 @@ from dgorl.guard.intervention import Intervention, InterventionCause, explain_li
 from dgorl.guard.obstacles import Brakes, Obstacle, Vectors, find_speed_limits, select_limiting
 from dgorl.guard.peer_list import Caution
 from dgorl.guard.points import Points
-from dgorl.guard.quorum import find_lost_team
+from dgorl.guard.quorum import find_lost_peers
 from dgorl.guard.response import Response
 from dgorl.guard.surroundings import Surroundings
 from dgorl.guard.tuning import TUNING
@@ -230,11 +230,14 @@ class Lookout:
         own = estimate.fresh.get(estimate.robot)
         if own is not None and (own.twist is None or own.twist_age > TUNING.oldest_own_odometry_s):
             return _NO_ODOMETRY
+        if lost := find_lost_peers(estimate.robot, self.surroundings.peers.records.values()):
+            reason = f"the data of {lost[0]} has ended; {EXPLANATIONS[StopReason.LOST_TEAM]}"
+            return Intervention(InterventionCause.LOST_TEAM, reason, lost[0])
         if permit is not None and _demands_stop(permit):
             return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")
         if self._boundary is not None and not self._boundary.accepts(estimate, self.surroundings.peers.trail.position):
             return _NO_WORLD_POSE
-        return find_lost_team(estimate.robot, self.surroundings.peers.records.values())
+        return None
 
     def _find_walls(self, estimate: Estimate, radius: float) -> tuple[list[Points], list[Caution]]:
         """Return the mapped walls nearby. A robot that has lost its world pose among them may be near one."""

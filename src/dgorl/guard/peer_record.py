@@ -76,9 +76,18 @@ class PeerRecord:
     """Whether it is a robot whose odometry this robot has received."""
     silent_s: float = 0.0
     """The age of its newest data."""
-    is_ranged: bool = False
-    was_near: bool = False
-    """Whether its radio and this robot's measure each other, and whether it has been within their reach."""
+    lacks_ranges: bool = False
+    """Whether it has been close without any range since its last one, so that a range would not warn of it."""
+
+    @property
+    def is_ranged(self) -> bool:
+        """Whether its radio and this robot's are known to measure each other."""
+        return self.ranges.distance < inf and not self.lacks_ranges
+
+    @property
+    def has_lost_team(self) -> bool:
+        """Whether it is a silent robot that no range has shown to be dead, so that it may only be cut off."""
+        return self.is_member and not self.is_ranged and self.silent_s > TUNING.silence_s
 
     @property
     def is_tag(self) -> bool:
@@ -115,12 +124,9 @@ class PeerRecord:
         elif peer.measurement_age is None and peer.age < TUNING.same_split_s:
             self.is_member = True
         if self.evidence.distance is not None:
-            self.is_ranged = True
-        elif self.is_located and peer.pose is not None:
-            distance = hypot(*peer.pose[:2])
-            self.was_near |= distance < TUNING.out_of_reach_m
-            is_overdue = self.data_end - self.ranges.heard_at > TUNING.patience_s
-            self.is_ranged &= not (is_overdue and distance < TUNING.reach_m)
+            self.lacks_ranges = False
+        elif self.is_located and peer.pose is not None and self.data_end - self.ranges.heard_at > TUNING.patience_s:
+            self.lacks_ranges |= hypot(*peer.pose[:2]) < TUNING.sure_reach_m
 
     def _has_moved(self, trail: Trail) -> bool:
         """Return whether the two robots have moved too far for their last range to hold."""

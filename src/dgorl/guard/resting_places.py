@@ -20,6 +20,7 @@ from dgorl.guard.obstacles import Brakes
 from dgorl.guard.peer_list import Caution
 from dgorl.guard.peer_record import PeerRecord, Sighting
 from dgorl.guard.points import Points
+from dgorl.guard.quorum import find_stopping_travel
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 
@@ -56,7 +57,7 @@ class RestingPlaces:
         """Take a peer's newest record. Return where it rests, if it does so at a place that is still known."""
         if self._farthest_m < record.ranges.distance < inf:
             self._farthest_m = record.ranges.distance
-        has_lost_team = record.is_member and not record.is_ranged and record.silent_s > TUNING.silence_s
+        has_lost_team = record.has_lost_team
         sighting = record.sighting if has_lost_team else record.location
         if record.is_located or sighting is None or not (has_lost_team or self._rests(record)):
             return None
@@ -77,16 +78,9 @@ class RestingPlaces:
         likely = [found] if place.waited_s <= TUNING.longest_wait_s else []
         if not has_lost_team:
             return Resting(likely) if likely else None
-        region = found._replace(positions=found.positions[:1], radius=found.radius + _find_travel(record, unaware_s))
-        room = abs(complex(region.positions[0])) - region.radius
-        if room > TUNING.silent_gap_m:
-            place.held_s = 0.0
-        elif room < 0 or hypot(*estimate.twist[:2]) < TUNING.creep_speed:
-            place.held_s += elapsed_s
-        if place.held_s < TUNING.patience_s:
-            return Resting([region])
-        reason = f"{record.name} has fallen silent, and may have stopped anywhere around here"
-        return Resting(likely, Caution(room, Intervention(InterventionCause.SILENT_PEER, reason, record.name)))
+        radius = found.radius + find_stopping_travel(record, unaware_s)
+        region = found._replace(positions=found.positions[:1], radius=radius)
+        return _avoid_or_cross(region, likely, place, hypot(*estimate.twist[:2]), elapsed_s)
 
     def _rests(self, record: PeerRecord) -> bool:
         if record.location is None or record.is_tag:
@@ -97,12 +91,17 @@ class RestingPlaces:
         return is_mute and has_ended_at_once and record.ranges.distance < reach_m
 
 
-def _find_travel(record: PeerRecord, unaware_s: float) -> float:
-    """Return how many meters a peer can get if it speeds up for this long, and then brakes."""
-    body = record.body
-    speed = min(record.speed, body.speed)
-    fastest = min(speed + body.deceleration * unaware_s, body.speed)
-    return fastest * unaware_s + (fastest**2 - (fastest - speed) ** 2) / (2 * body.deceleration)
+def _avoid_or_cross(region: Points, likely: list[Points], place: _Place, speed: float, elapsed_s: float) -> Resting:
+    """Keep a robot out of the region in which a peer has stopped. One that finds no way around creeps through it."""
+    room = abs(complex(region.positions[0])) - region.radius
+    if room > TUNING.silent_gap_m:
+        place.held_s = 0.0
+    elif room < 0 or speed < TUNING.creep_speed:
+        place.held_s += elapsed_s
+    if place.held_s < TUNING.patience_s:
+        return Resting([region, *likely])
+    reason = f"{region.name} has fallen silent, and may have stopped anywhere around here"
+    return Resting(likely, Caution(room, Intervention(InterventionCause.SILENT_PEER, reason, region.name)))
 
 
 def _locate(place: _Place, record: PeerRecord, estimate: Estimate, own: TeamPose, unaware_s: float) -> Points | None:

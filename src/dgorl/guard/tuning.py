@@ -60,6 +60,8 @@ class GuardTuning:
     """A peer without odometry and ranges for this long has fallen silent."""
     same_split_s: float = 10.0
     """Peers that fall silent within this time count as one part of a split team."""
+    sure_reach_m: float = 5.0
+    """Two radios that measure each other have ranges within this distance, even through a wall."""
     gap_share: float = 0.4
     """Two robots that have ranges, but lack each other's odometry, each stop within this share of their gap."""
     largest_pose_sigma_m: float = 0.4

@@ -3,16 +3,22 @@
 A range has no direction, and a standing robot learns none. So the robot stands only for a while, and then creeps.
 A peer whose pose fits the range, and is only too rough for so short a distance, is among the robot's obstacles. The
 robot creeps past it without a stop. It also creeps where a peer may be that fell silent before it had a pose.
+
+Without ranges to its peers, a robot stops if it loses its team, and creeps where such a peer may have stopped.
 """
 
 from dataclasses import dataclass
-from math import hypot, inf, pi
+from math import dist, hypot, inf, pi
 
+from dgorl import se2
 from dgorl.body_settings import body_of
+from dgorl.drive_permit import StopReason
 from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.guard.obstacles import Brakes
 from dgorl.guard.peer_list import PeerList
 from dgorl.guard.peer_record import PeerRecord
+from dgorl.guard.quorum import find_lost_peers, find_stopping_travel
+from dgorl.guard.tuning import TUNING as GUARD
 from dgorl.permit.settings import PermitSettings
 
 
@@ -65,6 +71,7 @@ class ClosePeers:
         self._peers = PeerList(settings.find_contact)
         self._encounters: dict[str, _Encounter] = {}
         self._unplaced: set[str] = set()
+        self._has_lost_team = False
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -75,14 +82,18 @@ class ClosePeers:
         """Forget where the peers were, because the robot is carried. Any thread may call this."""
         self._peers = PeerList(self._settings.find_contact)
 
-    def demand_stop(self, now: float) -> bool:
-        """Return whether the robot must stand at ``now`` seconds."""
-        return any(now < each.stands_until for each in self._encounters.values())
+    def find_stop(self, now: float) -> StopReason:
+        """Return why its peers make the robot stand at ``now`` seconds, if they do."""
+        if self._has_lost_team:
+            return StopReason.LOST_TEAM
+        is_close = any(now < each.stands_until for each in self._encounters.values())
+        return StopReason.CLOSE_PEER if is_close else StopReason.NONE
 
     def take(self, now: float, estimate: Estimate) -> None:
         """Take the estimate of an update at ``now`` seconds."""
         peers = self._peers
         peers.take(estimate)
+        self._has_lost_team = bool(find_lost_peers(estimate.robot, peers.records.values()))
         recent = self._encounters.items()
         self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
         period = self._settings.configuration.period
@@ -91,6 +102,8 @@ class ClosePeers:
         self._unplaced = set()
         for name, record in peers.records.items():
             peer = estimate.peers.get(name)
+            if self._find_room_before_lost(record, estimate) < self._brakes.distance(speed):
+                self._unplaced.add(name)
             if peer is None or name in self._settings.configuration.beacons or _is_explained(peer):
                 continue
             if not record.evidence.is_silent:
@@ -99,6 +112,18 @@ class ClosePeers:
                 ring = peers.find_ring(record, peer, record.contact)
                 if ring is not None and ring.room < self._brakes.distance(speed):
                     self._unplaced.add(name)
+
+    def _find_room_before_lost(self, record: PeerRecord, estimate: Estimate) -> float:
+        """Return how many meters the robot is from the region in which a peer without its team has stopped."""
+        if not record.has_lost_team or (sighting := record.sighting) is None:
+            return inf
+        own = estimate.team_pose
+        own_then = sighting.estimate.team_pose
+        if own is None or own_then is None or sighting.peer.pose is None:
+            return inf
+        distance = dist(own.pose[:2], se2.compose(own_then.pose, sighting.peer.pose)[:2])
+        travel_m = find_stopping_travel(record, GUARD.silence_s + self._brakes.reaction_s)
+        return distance - record.contact - GUARD.range_margin_m - travel_m
 
     def _take_range(self, record: PeerRecord, peer: PeerEstimate, first: _Encounter, estimate: Estimate) -> None:
         now = first.seen_at

@@ -153,7 +153,7 @@ class PermitIssuer:
             return StopReason.TRANSFORM_PENDING
         if self.has_small_margin and self._settings.small_margin == "stop":
             return StopReason.SMALL_MARGIN
-        return StopReason.CLOSE_PEER if self._close_peers.demand_stop(now) else StopReason.NONE
+        return self._close_peers.find_stop(now)
 
     def _is_certain(self, covariance: Array) -> bool:
         sigma = major_sigma(covariance[0, 0], covariance[0, 1], covariance[1, 1])

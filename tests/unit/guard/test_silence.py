@@ -103,6 +103,21 @@ def test_a_robot_without_ranges_works_on_beside_a_dead_one(goal):
 
 
 @pytest.mark.long
+def test_the_permit_alone_stops_a_robot_without_its_team_and_slows_the_others_where_it_may_stand():
+    def obey(own):
+        permit = own.permit
+        return (min(0.5, permit.speed_limit or inf), 0.0) if permit and permit.may_drive else (0.0, 0.0)
+
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (12.0, 0.0, pi)}
+    options = {"known_starts": True, "anchors_only": True, "troubles": [Outage(4.0, 30.0)]}
+    steps = list(ClosedLoop(starts, Configuration(beacons=ANCHORS), **options).run(obey, 36.0))
+    assert {step.estimates["r2"].permit.stop_reason for step in steps[60:330]} == {"lost_team"}
+    assert steps[80].commands["r1"][0] == 0.5
+    assert {step.commands["r1"][0] for step in steps[60:330] if step.closest < 2.0} == {0.15}
+    assert steps[-1].estimates["r2"].permit.may_drive
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(("speed", "at"), [(1.2, 5.0), (2.0, 2.0), (2.0, 5.5), (2.5, 6.0)])
 def test_fast_robots_with_ranges_touch_nothing_in_an_outage(speed, at):
     starts = {"r1": (0.0, 0.0, 0.0), "r2": (10.0 * speed, 0.05, pi)}
