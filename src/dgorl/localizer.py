@@ -17,7 +17,7 @@ from typing import NoReturn, get_args
 
 import numpy as np
 
-from dgorl.body import Body
+from dgorl.body import Body, look_up
 from dgorl.body_settings import find_bodies
 from dgorl.configuration import Configuration, roles_of
 from dgorl.errors import ConfigurationError, expect, expect_distinct_names, expect_members
@@ -326,7 +326,7 @@ class Team:
         return defer(
             changed(located),
             world_verdict=lambda: conclude_verdict(testimony, located.team_pose, world, jumps, candidates),
-            walls=lambda: find_walls(self.configuration, located.team_pose),
+            walls=lambda: find_walls(self.configuration, located.team_pose, look_up(self.bodies, robot)),
         )
 
     def _locate(self, state: TeamNow, estimate: Estimate, testimony: Testimony) -> Estimate:

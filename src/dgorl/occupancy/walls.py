@@ -13,7 +13,7 @@ from dgorl.occupancy.grid import FREE, OccupancyMap
 from dgorl.se2 import Array
 
 OUTLINE_REACH_M = 3.0
-"""An outline ends at this distance, which lets a robot with 2 m/s stop."""
+"""An outline reaches at least this far."""
 OUTLINE_SECTORS = 64
 """An outline has at most this many points. Within a meter, no robot fits between two of them."""
 
@@ -25,14 +25,14 @@ class Walls:
         self._site_map = site_map
         self._is_free = np.vstack([np.packbits(strip == FREE, axis=1) for strip in site_map.strips()])
 
-    def find_outline(self, position: Array) -> tuple[tuple[float, float], ...]:
+    def find_outline(self, position: Array, reach_m: float = OUTLINE_REACH_M) -> tuple[tuple[float, float], ...]:
         """Return the nearest point of a wall in each direction from a world position (2,), in the world frame."""
         site_map = self._site_map
         column, row = site_map.to_grid(position).tolist()
         rows, columns = site_map.shape
         if not (0 <= row < rows and 0 <= column < columns):
             return ()
-        cells = self.find_cells(row, column, ceil(OUTLINE_REACH_M / site_map.resolution))
+        cells = self.find_cells(row, column, ceil(reach_m / site_map.resolution))
         half = site_map.resolution / 2
         points = cells - cells.clip(-half, half)
         points = points[np.hypot(*points.T).argsort(kind="stable")]

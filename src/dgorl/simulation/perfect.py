@@ -6,6 +6,7 @@ from math import hypot
 import numpy as np
 
 from dgorl import se2
+from dgorl.body import look_up
 from dgorl.body_settings import find_bodies
 from dgorl.configuration import has_surveyed_beacons
 from dgorl.estimate import (
@@ -84,7 +85,7 @@ class PerfectEstimates:
             world_verdict=WorldVerdict(WorldStatus.USABLE, own, 0, {}) if self._frame == WORLD else None,
             fresh=fresh,
             bodies=self._bodies,
-            walls=find_walls(self._configuration, own),
+            walls=find_walls(self._configuration, own, look_up(self._bodies, robot)),
         )
         return self._issuers[robot].attach(estimate, now, is_update=True)
 

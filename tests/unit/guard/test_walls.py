@@ -7,7 +7,7 @@ from math import cos
 import numpy as np
 import pytest
 
-from dgorl import ConfigurationError, Guard
+from dgorl import ClosedLoop, Configuration, ConfigurationError, Guard, Wheels
 from dgorl.occupancy.walls import walls_of
 from tests.support.guard_estimates import Base
 from tests.support.site_maps import map_of
@@ -60,6 +60,17 @@ def test_a_passage_that_is_narrower_than_the_margin_is_crossed_along_its_middle(
     path, least = drive(base, walls, sigma, head_for(base, complex(9, 5 + aside), method), 50.0)
     assert path[-1].real > 8.5
     assert least > 0.38
+
+
+@pytest.mark.parametrize(("speed", "deceleration"), [(1.0, 0.15), (2.5, 1.0), (4.0, 2.0)])
+def test_a_robot_with_a_long_stopping_distance_learns_of_a_wall_in_time(speed, deceleration):
+    bodies = {"default": {"speed": speed, "deceleration": deceleration}}
+    settings = Configuration(site_map=map_of((18, 0, 20, 10)), bodies=bodies)
+    wheels = Wheels(acceleration=deceleration, top_speed=speed)
+    loop, guard = ClosedLoop({"r1": (1, 5, 0)}, settings, wheels=wheels, perfect=True, execution_noise=0.0), Guard()
+    steps = list(loop.run(lambda own: guard.filter(own, speed, 0.0), 30.0))
+    assert max(step.commands["r1"][0] for step in steps) == speed
+    assert 17.5 < steps[-1].truth["r1"][0] < 17.8
 
 
 def test_a_boundary_is_in_the_world_frame_unless_it_is_said_to_be_in_the_team_frame():
