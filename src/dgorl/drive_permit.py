@@ -92,8 +92,8 @@ EXPLANATIONS = {
     StopReason.SMALL_MARGIN: "its pose is too uncertain for the gap to a wall; drive it on by hand",
     StopReason.CLOSE_PEER: "a peer is close but not located there; it will creep on, so clear its path",
     StopReason.LOST_TEAM: (
-        "it has lost its team, and no range shows where that drives; restore the network, or if the others are "
-        "switched off, restart its agent and its controller"
+        "this robot has lost its team, to which it has no ranges; restore the network, or if the others are switched "
+        "off, restart this robot's agent and controller"
     ),
 }
 """The explanations of the stops that no verdict explains."""

@@ -24,7 +24,9 @@ class Bumper:
 
     def take(self, push: complex, trail: Trail) -> None:
         """Take the unit vector in the robot's frame along which it pushes in vain, or zero."""
-        if push:
+        # A stall is still reported for some time while the robot backs off.
+        is_opposite = (push * trail.heading * self._direction.conjugate()).real < 0
+        if push and not (is_opposite and trail.now - self._stamp < TUNING.contact_memory_s):
             self._stamp = trail.now
             self._position = trail.position
             self._direction = push * trail.heading

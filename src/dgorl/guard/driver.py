@@ -11,7 +11,7 @@ from dgorl.guard.gaits import Gait, Lines, Route, find_planning_speed
 from dgorl.guard.intent import Carrot, Intent
 from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.lookout import Scene
-from dgorl.guard.obstacles import AHEAD, ANGLES, BEHIND, index_of
+from dgorl.guard.obstacles import AHEAD, ANGLES, BEHIND, Obstacle, index_of
 from dgorl.guard.planner import Planner
 from dgorl.guard.response import Response
 from dgorl.guard.tuning import TUNING
@@ -196,10 +196,14 @@ class Driver:
 
 def _only_brakes(scene: Scene, axis: complex) -> bool:
     """Return whether only points and a wall in the robot's way are near. A controller may want to approach these."""
-    return all(
-        each.cause is InterventionCause.WALL and abs((each.distance * each.direction / axis).imag) < scene.radius
-        for each in scene.obstacles
-    )
+    return all(each.cause is InterventionCause.WALL and not _grazes(scene, each, axis) for each in scene.obstacles)
+
+
+def _grazes(scene: Scene, wall: Obstacle, axis: complex) -> bool:
+    """Return whether the lane along an axis is free for much farther than the nearest wall is away."""
+    seen = np.concatenate([each.positions for each in scene.points if each.cause is InterventionCause.WALL]) / axis
+    is_in_lane = (np.abs(seen.imag) < scene.radius) & (seen.real > 0)
+    return bool(seen.real[is_in_lane].min(initial=inf) > 2 * wall.distance)
 
 
 def _is_blocked(scene: Scene, gait: Gait, limits: Array) -> bool:

@@ -29,13 +29,17 @@ _RIM_M = 0.01
 _CELL_M = 0.05
 _SECTORS = 180
 _RAYS: Vectors = np.exp(1j * tau * np.arange(_SECTORS) / _SECTORS)
-_COARSE_SECTORS = 36
+_VIEW_SECTORS = 72
+_NEIGHBORS = np.arange(-2, 3)
+"""The center of a near cell may lie this many of those sectors from its echo."""
 _STANDING = 0.005
 """A slower robot has an unchanged view, in m/s and rad/s."""
 _CELL = np.dtype(
-    [("place", complex), ("seen_s", float), ("stamp", float), ("travel_m", float), ("is_near", bool)], align=True
+    [("place", complex), ("seen_s", float), ("stamp", float), ("travel_m", float), ("held_s", float), ("kept_s", float)]
 )
-"""A cell's center, the total time of its echoes, and the robot's time, travel and nearness at the last one."""
+"""A cell's center, the total time of its echoes, and the robot's time and travel at the last one. From then on, the
+cell stops the robot for ``held_s``, and slows it until ``kept_s``.
+"""
 
 
 def read_points(points: ArrayLike) -> Vectors:
@@ -56,7 +60,7 @@ class Echoes:
 
     def __init__(self) -> None:
         self._cells = np.empty(0, _CELL)
-        self._view = np.full(_COARSE_SECTORS, inf)
+        self._view = np.full(_VIEW_SECTORS, inf)
         """The distance of the nearest echo in each direction since the robot has stopped. It sees beyond that."""
 
     def take(
@@ -76,7 +80,8 @@ class Echoes:
         near = given[np.abs(given) < radius + TUNING.reach_m]
         # The guard follows located peers by their poses, so their echoes leave no trail.
         followed = [name for name, peer in estimate.peers.items() if peer.status in _LOCATED]
-        self._remember(near[~_is_on_peers(near, estimate, followed, radius)], trail, radius, elapsed_s)
+        is_sharp = np.abs(near * estimate.twist[2]) * TUNING.cycle_s < TUNING.largest_smear_m
+        self._remember(near[is_sharp & ~_is_on_peers(near, estimate, followed, radius)], trail, radius, elapsed_s)
         self._update_view(near, estimate)
         held, fading = self._recall(trail)
         margin_m = radius + TUNING.pose_margin_m
@@ -102,25 +107,31 @@ class Echoes:
         new["seen_s"][indices[is_seen]] += old["seen_s"][is_seen]
         new["stamp"] = trail.now
         new["travel_m"] = trail.travel_m
-        new["is_near"] = np.abs(places - trail.position) < radius + TUNING.blind_zone_m
+        # A thing that stood still and vanishes close by is probably in a blind zone.
+        is_near = np.abs(places - trail.position) < radius + TUNING.blind_zone_m
+        is_steady = new["seen_s"] >= TUNING.steady_echo_s
+        new["held_s"] = np.where(is_near & is_steady, TUNING.longest_wait_s, TUNING.echo_memory_s)
+        new["kept_s"] = new["held_s"] + TUNING.patience_s
         self._cells = np.concatenate([old[~is_seen], new])
 
     def _update_view(self, positions: Vectors, estimate: Estimate) -> None:
         if max(map(abs, estimate.twist)) > _STANDING:
             self._view[:] = inf
         else:
-            np.minimum.at(self._view, _find_sectors(positions, _COARSE_SECTORS), np.abs(positions))
+            np.minimum.at(self._view, _find_sectors(positions, _VIEW_SECTORS), np.abs(positions))
 
     def _recall(self, trail: Trail) -> tuple[Vectors, Vectors]:
         """Return the remembered points that stop the robot, and the fading ones that slow it. Forget the others."""
         cells = self._cells
         positions = (cells["place"] - trail.position) / trail.heading
         unseen_s = trail.now - cells["stamp"]
-        # A thing that stood still and vanished close by is probably in a blind zone.
-        is_lasting = cells["is_near"] & (cells["seen_s"] >= TUNING.steady_echo_s)
-        held_s = np.where(is_lasting, TUNING.longest_wait_s, TUNING.horizon_s)
-        is_in_view = np.abs(positions) > self._view[_find_sectors(positions, _COARSE_SECTORS)] - 2 * _CELL_M
-        is_kept = unseen_s < np.where(is_in_view, TUNING.steady_echo_s, held_s + TUNING.patience_s)
+        held_s = cells["held_s"]
+        sectors = (_find_sectors(positions, _VIEW_SECTORS)[:, None] + _NEIGHBORS) % _VIEW_SECTORS
+        is_in_view = np.abs(positions) > self._view[sectors].min(axis=1) - 2 * _CELL_M
+        has_left = is_in_view & (unseen_s > 0)
+        cells["kept_s"][has_left] = TUNING.steady_echo_s
+        positions[has_left] *= 1 - _CELL_M / (np.abs(positions[has_left]) + _CELL_M)  # The robot keeps its view.
+        is_kept = unseen_s < cells["kept_s"]
         is_kept &= trail.travel_m - cells["travel_m"] < TUNING.reach_m
         self._cells = cells[is_kept]
         is_hidden = is_kept & (unseen_s > 0)

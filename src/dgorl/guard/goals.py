@@ -10,7 +10,6 @@ from dgorl.guard.intervention import Intervention, InterventionCause
 from dgorl.guard.located import read_pose
 from dgorl.guard.lookout import Scene
 from dgorl.guard.obstacles import Obstacle
-from dgorl.guard.response import Response
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 from dgorl.se2 import Array
@@ -123,7 +122,7 @@ class Arrival:
         self._rested_s = 0.0
         """For how long the goal has stayed near that place, which is along the axes of the odometry."""
 
-    def approach(self, goal: Goal, scene: Scene, speed: float, frame: str | None, response: Response) -> Approach:
+    def approach(self, goal: Goal, scene: Scene, speed: float, frame: str | None, *, is_at_rest: bool) -> Approach:
         """Return how a robot with this top speed in m/s goes on."""
         distance = abs(goal.position)
         self._follow(goal.position, scene)
@@ -147,10 +146,9 @@ class Arrival:
             return Approach(goal.position, min(speed, TUNING.slowest_detour))
         self._stands = room < tolerance
         if not self._stands:
-            left_m = room - response.find_pending_travel()
-            return Approach(goal.position * room / distance, min(speed, scene.brakes.speed(left_m)))
+            return Approach(goal.position * room / distance, min(speed, scene.brakes.speed(room)))
         if occupant is None or distance < tolerance or is_target:
-            return Approach(0j, 0.0, has_arrived=response.is_at_rest)
+            return Approach(0j, 0.0, has_arrived=is_at_rest)
         return Approach(0j, 0.0, occupant=occupant.explain())
 
     def _follow(self, goal: complex, scene: Scene) -> None:

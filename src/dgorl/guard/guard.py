@@ -24,7 +24,9 @@ from dgorl.guard.lookout import Lookout, Overrides, Scene, check_estimate
 from dgorl.guard.tuning import TUNING
 from dgorl.measurements import WORLD
 
-_INVALID = Intervention(InterventionCause.INVALID_COMMAND, "the wanted command is not finite; check the controller")
+_INVALID = Intervention(
+    InterventionCause.INVALID_COMMAND, "the wanted command is not finite or huge; check the controller"
+)
 _INVALID_GOAL = Intervention(
     InterventionCause.INVALID_COMMAND, "the goal must be finite, and its speed at least 0; check the controller"
 )
@@ -327,7 +329,11 @@ class Guard:
         if isinstance(goal, Intervention):
             self.intervention = goal
         elif maneuver is None:
-            return scene, self._arrival.approach(goal, scene, speed, frame, self._lookout.response)
+            if self._arrival.futile_s > TUNING.futile_s:
+                self._lookout.surroundings.resting_places.open_regions()
+            return scene, self._arrival.approach(
+                goal, scene, speed, frame, is_at_rest=self._lookout.response.is_at_rest
+            )
         return scene, maneuver or _STANDING
 
     def _note_progress(self, wish: Approach | Maneuver) -> None:

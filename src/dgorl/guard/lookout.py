@@ -48,8 +48,6 @@ class Scene(Struct, frozen=True):
     obstacles: list[Obstacle]
     points: list[Points]
     brakes: Brakes
-    peer_delay_s: float
-    """A peer with the same base may have been told to come closer, which shows only after this long."""
     wanted_speed: float
     """At most that of the body. No short move is faster."""
     top_speed: float
@@ -77,7 +75,8 @@ class Scene(Struct, frozen=True):
 
     @property
     def _peer_brakes(self) -> Brakes:
-        return Brakes(self.brakes.deceleration, self.brakes.reaction_s + self.peer_delay_s)
+        """A peer with the same base may have been told to come closer, which shows only after the same delay."""
+        return Brakes(self.brakes.deceleration, self.brakes.reaction_s + self.brakes.delay_s)
 
     def find_limits(self, axis: complex, blocked_s: float) -> Array:
         """Return the speeds (K, D) that the obstacles and then the points allow along ``ANGLES`` from an ``axis``."""
@@ -145,6 +144,8 @@ class Lookout:
         why_slow = explain_limit("speed", body.speed) if speed > body.speed else None
         speed = min(speed, body.speed)
         beyond_m = brakes.distance(min(speed, TUNING.fastest_speed)) + (0.0 if loads is None else loads.reach_m)
+        if estimate.walls or (estimate.permit is not None and estimate.permit.margin is not None):
+            self.surroundings.resting_places.open_regions()  # A wide detour among walls can lead into a dead end.
         obstacles = self.surroundings.observe(estimate, twist, brakes, beyond_m, radius)
         permit = None if estimate.permit is None else estimate.permit.as_of(estimate.stamp + age)
         if permit is not None and permit.stop_reason is StopReason.CARRIED:
@@ -174,9 +175,8 @@ class Lookout:
         elif self._boundary is not None:
             cautions.append(Caution(0.0, _NO_WORLD_POSE))
         top_speed, why_slow = min([(speed, why_slow), *_find_top_speeds(permit, cautions, brakes)], key=itemgetter(0))
-        delay_s = self.response.latency.excess_s
         state = trail.position, trail.heading, elapsed_s, self._bumper.find_retreat(trail)
-        return Scene(obstacles, points, brakes, delay_s, speed, top_speed, why_slow, body, radius, *state)
+        return Scene(obstacles, points, brakes, speed, top_speed, why_slow, body, radius, *state)
 
     def forget_points(self) -> None:
         """Forget the user's earlier points."""
@@ -203,8 +203,11 @@ class Lookout:
         """Return how the robot stops. Its reaction includes the age of what it knows about its own motion."""
         own = estimate.fresh.get(estimate.robot)
         odometry_age = 0.0 if own is None else max(own.twist_age - TUNING.cycle_s, 0.0)
-        reaction_s = TUNING.reaction_s + self.response.latency.excess_s + estimate.age + odometry_age
-        return Brakes(self._overrides.find_deceleration(estimate), reaction_s)
+        delay_s = self.response.latency.excess_s
+        reaction_s = TUNING.reaction_s + delay_s + estimate.age + odometry_age
+        return Brakes(
+            self._overrides.find_deceleration(estimate), reaction_s, delay_s, self.response.find_pending_travel()
+        )
 
     def _check(self, estimate: Estimate) -> None:
         check_estimate(estimate)
@@ -231,7 +234,7 @@ class Lookout:
         if own is not None and (own.twist is None or own.twist_age > TUNING.oldest_own_odometry_s):
             return _NO_ODOMETRY
         if lost := find_lost_peers(estimate.robot, self.surroundings.peers.records.values()):
-            reason = f"the data of {lost[0]} has ended; {EXPLANATIONS[StopReason.LOST_TEAM]}"
+            reason = f"{lost[0]} is silent, so {EXPLANATIONS[StopReason.LOST_TEAM]}"
             return Intervention(InterventionCause.LOST_TEAM, reason, lost[0])
         if permit is not None and _demands_stop(permit):
             return Intervention(InterventionCause.PERMIT, f"the permit is withheld: {permit.reason}")

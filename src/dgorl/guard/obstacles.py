@@ -32,7 +32,7 @@ _OF_KNOWN_BEARING = InterventionCause.PEER, InterventionCause.BOUNDARY, Interven
 _SUBJECTS = {
     InterventionCause.BOUNDARY: "the boundary is",
     InterventionCause.WALL: "a wall of the site map is",
-    InterventionCause.POINT: "one of the given points is",
+    InterventionCause.POINT: "a point that is given or remembered is",
     InterventionCause.CONTACT: "the robot has pushed without advancing, and what it has touched is",
     InterventionCause.LOAD: "the load of {} is",
     InterventionCause.PEER: "{} is",
@@ -121,6 +121,10 @@ class Brakes(Struct, frozen=True):
 
     deceleration: float
     reaction_s: float
+    delay_s: float = 0.0
+    """The part of that time by which the base is slower than a prompt one."""
+    pending_m: float = 0.0
+    """How far its earlier commands still take it. They may be much faster than the next one."""
 
     def distance(self, speed: float) -> float:
         """Return the stopping distance in meters from a speed in m/s."""
@@ -128,13 +132,23 @@ class Brakes(Struct, frozen=True):
 
     def speed(self, room: float) -> float:
         """Return the speed in m/s from which the robot stops within ``room`` meters."""
-        lag = self.deceleration * self.reaction_s
-        return sqrt(lag * lag + 2 * self.deceleration * max(room, 0.0)) - lag
+        speed = self._solve(max(room, 0.0), self.reaction_s)
+        if self.pending_m:
+            speed = min(speed, self._solve(max(room - self.pending_m, 0.0), self.reaction_s - self.delay_s))
+        return speed
 
     def speeds(self, rooms: Array) -> Array:
         """Return :meth:`speed` for each of several distances, none of which is negative."""
-        lag = self.deceleration * self.reaction_s
-        return np.sqrt(lag * lag + 2 * self.deceleration * rooms) - lag
+        speeds = self._solve(rooms, self.reaction_s)
+        if self.pending_m:
+            left = np.maximum(rooms - self.pending_m, 0.0)
+            speeds = np.minimum(speeds, self._solve(left, self.reaction_s - self.delay_s))
+        return speeds
+
+    def _solve[Rooms: (float, Array)](self, rooms: Rooms, reaction_s: float) -> Rooms:
+        lag = self.deceleration * reaction_s
+        speeds: Rooms = (lag * lag + 2 * self.deceleration * rooms) ** 0.5 - lag
+        return speeds
 
 
 def index_of(direction: float) -> int:

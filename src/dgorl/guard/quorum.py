@@ -16,18 +16,23 @@ def find_lost_peers(robot: str, records: Collection[PeerRecord]) -> list[str]:
     silent = sorted((each for each in members if each.silent_s > TUNING.silence_s), key=lambda each: -each.silent_s)
     if not silent:
         return []
-    # If the robot has ranges to others, a peer without any may only be out of their reach.
-    has_ranges = any(each.is_ranged for each in members)
+    unranged = find_unranged(members)
     team = {robot, *(each.name for each in members)}
     while silent:
         split = [each for each in silent if each.silent_s >= silent[0].silent_s - TUNING.same_split_s]
         del silent[: len(split)]
         lost = {each.name for each in split}
-        unseen = sorted(each.name for each in split if each.lacks_ranges or not has_ranges)
+        unseen = sorted(lost & unranged)
         if unseen and not _may_drive(team - lost, lost):
             return unseen
         team -= lost
     return []
+
+
+def find_unranged(records: Collection[PeerRecord]) -> set[str]:
+    """Return the peers of which no range would warn. If others have ranges, a distant one may only be out of reach."""
+    has_ranges = any(each.is_member and each.is_ranged for each in records)
+    return {each.name for each in records if each.lacks_ranges or not has_ranges}
 
 
 def find_stopping_travel(record: PeerRecord, unaware_s: float) -> float:

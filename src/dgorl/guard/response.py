@@ -45,9 +45,9 @@ class Latency:
             outdated = bisect_right(self._stamps, now - _DELAYS[-1] - TUNING.oldest_own_odometry_s) - 1
             del self._stamps[1 : outdated + 1], self._commands[:outdated], self._turn_rates[:outdated]
 
-    def find_pending(self, now: float) -> tuple[float, float]:
-        """Return how far a slow base will still drive and turn before a command at ``now`` seconds takes effect."""
-        since = now - self.excess_s
+    def sum_commands(self, now: float, span_s: float) -> tuple[float, float]:
+        """Return how far the commands of a span before ``now`` seconds make the base drive and turn."""
+        since = now - span_s
         travel_m = 0.0
         turn = 0.0
         for index in reversed(range(len(self._stamps))):
@@ -251,17 +251,17 @@ class Response:
 
     def find_pending_turn(self) -> float:
         """Return the angle by which the base will still turn before the next command takes effect."""
-        return self.latency.find_pending(self._now)[1]
+        return self.latency.sum_commands(self._now, self.latency.excess_s)[1]
 
     def find_pending_travel(self) -> float:
-        """Return the distance in meters that it will still drive until then."""
-        return self.latency.find_pending(self._now)[0]
+        """Return the distance in meters that a slow base will still drive until then."""
+        return self.latency.sum_commands(self._now, self.latency.seconds)[0] if self.latency.excess_s else 0.0
 
     @property
     def is_at_rest(self) -> bool:
         """Whether the base stands, and no earlier command will move it again."""
-        travel_m, turn = self.latency.find_pending(self._now)
-        return self._stands and travel_m + abs(turn) * _HALF_TRACK_M <= _STANDING * self.latency.excess_s
+        travel_m, turn = self.latency.sum_commands(self._now, self.latency.seconds)
+        return self._stands and travel_m + abs(turn) * _HALF_TRACK_M <= _STANDING * self.latency.seconds
 
     def spin(self, turn_rate: float, fastest: float) -> float:
         """Return the turn rate up to ``fastest`` in rad/s with which the wheels will follow a turn on the spot."""

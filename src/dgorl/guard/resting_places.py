@@ -35,7 +35,9 @@ class _Place:
     """That of the frame since the peer fell silent."""
     waited_s: float = 0.0
     held_s: float = 0.0
-    """For how long the robot has been before that place, and has found no way around the region that surrounds it."""
+    """For how long the robot has been before that place, and has stood before the region that surrounds it."""
+    open_s: float = 0.0
+    """For how much longer it may creep through that region."""
 
 
 class Resting(NamedTuple):
@@ -53,6 +55,11 @@ class RestingPlaces:
         self._farthest_m = 0.0
         """The longest range so far. A peer that falls silent near that distance may only have left."""
 
+    def open_regions(self) -> None:
+        """Let a robot creep through the regions of silent peers, because there may be no way around."""
+        for place in self._places.values():
+            place.open_s = TUNING.longest_wait_s
+
     def take(self, record: PeerRecord, estimate: Estimate, elapsed_s: float, brakes: Brakes) -> Resting | None:
         """Take a peer's newest record. Return where it rests, if it does so at a place that is still known."""
         if self._farthest_m < record.ranges.distance < inf:
@@ -67,7 +74,8 @@ class RestingPlaces:
         place = self._places.get(record.name)
         if place is None or place.sighting is not sighting:
             place = self._places[record.name] = _Place(sighting, own_then)
-        if (own.frame, own.jumps) != (place.own.frame, place.own.jumps):
+        has_jumped = own.jumps != place.own.jumps and not (has_lost_team and own.frame == WORLD)
+        if own.frame != place.own.frame or has_jumped:
             return None
         unaware_s = TUNING.silence_s + brakes.reaction_s if has_lost_team else 0.0
         if (found := _locate(place, record, estimate, own, unaware_s)) is None:
@@ -94,11 +102,12 @@ class RestingPlaces:
 def _avoid_or_cross(region: Points, likely: list[Points], place: _Place, speed: float, elapsed_s: float) -> Resting:
     """Keep a robot out of the region in which a peer has stopped. One that finds no way around creeps through it."""
     room = abs(complex(region.positions[0])) - region.radius
-    if room > TUNING.silent_gap_m:
-        place.held_s = 0.0
-    elif room < 0 or speed < TUNING.creep_speed:
-        place.held_s += elapsed_s
-    if place.held_s < TUNING.patience_s:
+    is_held = room < TUNING.silent_gap_m and speed < TUNING.creep_speed
+    place.held_s = place.held_s + elapsed_s if is_held else 0.0
+    place.open_s = max(place.open_s - elapsed_s, 0.0)
+    if room < 0 or place.held_s > TUNING.patience_s:
+        place.open_s = max(place.open_s, TUNING.horizon_s)
+    if not place.open_s:
         return Resting([region, *likely])
     reason = f"{region.name} has fallen silent, and may have stopped anywhere around here"
     return Resting(likely, Caution(room, Intervention(InterventionCause.SILENT_PEER, reason, region.name)))

@@ -17,6 +17,7 @@ from dgorl.guard.particles import Particles, Place, Summary
 from dgorl.guard.peer_list import Caution, Contact, PeerList, is_out_of_reach
 from dgorl.guard.peer_record import PeerRecord
 from dgorl.guard.points import Points
+from dgorl.guard.quorum import find_unranged
 from dgorl.guard.resting_places import RestingPlaces
 from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
@@ -43,7 +44,7 @@ class Surroundings:
         self.peers = PeerList(contact)
         self._watches = defaultdict[str, _Watch](_Watch)
         self._particles = Particles()
-        self._resting_places = RestingPlaces()
+        self.resting_places = RestingPlaces()
         self.started_at = inf
         """The time of the first estimate in seconds."""
         self.cautions: list[Caution] = []
@@ -68,9 +69,11 @@ class Surroundings:
             if peer is not None and located is not None and abs(located.position) < reach_m:
                 obstacles.append(to_obstacle(record, peer, located))
             self._start_or_drop(record, now, reach_m, is_located=located is not None)
-            if (resting := self._resting_places.take(record, estimate, step.elapsed_s, brakes)) is not None:
+            if (resting := self.resting_places.take(record, estimate, step.elapsed_s, brakes)) is not None:
                 self.regions += resting.points
                 crossed.append(resting.caution)
+                if record.has_lost_team:  # Its particles would only spread with the robot's travel.
+                    self._particles.drop(name)
             elif located is None and record.evidence.is_silent and not is_out_of_reach(record, peer, reach_m):
                 unplaced[name] = self.peers.find_ring(record, peer, reach_m) or self._await_ranges(record, now)
         for name in self._watches.keys() - records.keys():
@@ -101,7 +104,17 @@ class Surroundings:
         return True
 
     def _await_ranges(self, record: PeerRecord, now: float) -> Caution | None:
-        """A member without any evidence may be far away or switched off, so it slows the robot only at first."""
+        """A member without any evidence may be far away or switched off, so it slows the robot only at first.
+
+        One that was heard, and has lost its team before it was located, may stand anywhere.
+        """
+        if (
+            record.has_lost_team
+            and record.location is None
+            and record.name in find_unranged(self.peers.records.values())
+        ):
+            reason = f"{record.name} fell silent before it was located; restore its data, or restart this controller"
+            return Caution(0.0, Intervention(InterventionCause.SILENT_PEER, reason, record.name))
         has_evidence = record.ranges.distance < inf or record.location is not None
         if has_evidence or now - self.started_at >= TUNING.first_ranges_s:
             return None

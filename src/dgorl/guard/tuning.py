@@ -93,6 +93,10 @@ class GuardTuning:
     blind_zone_m: float = 1.0
     steady_echo_s: float = 1.0
     """An echo that has lasted this long, and ends within that distance of the robot, has entered a blind zone."""
+    echo_memory_s: float = 4.0
+    """Any other echo stops the robot for this long after its end. A detour leads past its place in that time."""
+    largest_smear_m: float = 0.2
+    """A scan may be a cycle late. An echo that the robot's turn displaces by more than this is not remembered."""
     echo_sigmas: float = 3.0
     """An echo within this many σ of a peer's body comes from that peer."""
     pushing_s: float = 1.5

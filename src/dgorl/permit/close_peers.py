@@ -17,7 +17,7 @@ from dgorl.estimate import Estimate, PeerEstimate, ReasonCode, Status
 from dgorl.guard.obstacles import Brakes
 from dgorl.guard.peer_list import PeerList
 from dgorl.guard.peer_record import PeerRecord
-from dgorl.guard.quorum import find_lost_peers, find_stopping_travel
+from dgorl.guard.quorum import find_lost_peers, find_stopping_travel, find_unranged
 from dgorl.guard.tuning import TUNING as GUARD
 from dgorl.permit.settings import PermitSettings
 
@@ -115,8 +115,10 @@ class ClosePeers:
 
     def _find_room_before_lost(self, record: PeerRecord, estimate: Estimate) -> float:
         """Return how many meters the robot is from the region in which a peer without its team has stopped."""
-        if not record.has_lost_team or (sighting := record.sighting) is None:
+        if not record.has_lost_team:
             return inf
+        if (sighting := record.sighting) is None:
+            return 0.0 if record.name in find_unranged(self._peers.records.values()) else inf
         own = estimate.team_pose
         own_then = sighting.estimate.team_pose
         if own is None or own_then is None or sighting.peer.pose is None:

@@ -48,7 +48,7 @@ class Computers:
                 measurements_due = [*withheld, *measurements]
                 withheld.clear()
             else:
-                measurements_due = [m for m in measurements if _reaches(m, each.robot, cut_off)]
+                measurements_due = [m for m in measurements if self._reaches(m, each.robot, cut_off)]
                 withheld += measurements
             for measurement in measurements_due:
                 each.team.add(measurement, check_flag=True)
@@ -58,7 +58,8 @@ class Computers:
         estimate = localizer.update(now) if self.is_update else localizer.predict(now)
         return self._issuers[name].attach(estimate, now, is_update=self.is_update)
 
-
-def _reaches(measurement: Measurement, robot: str, cut_off: set[str | None]) -> bool:
-    witnesses = set(robots_of(measurement))
-    return robot in witnesses or (cut_off.isdisjoint((None, robot)) and not witnesses <= cut_off)
+    def _reaches(self, measurement: Measurement, robot: str, cut_off: set[str | None]) -> bool:
+        """Return whether a robot gets a measurement. An anchor or a tag does not pass on the ranges of a robot."""
+        witnesses = self._localizers.keys() & robots_of(measurement)
+        is_sent = not witnesses or not witnesses <= cut_off
+        return robot in witnesses or (cut_off.isdisjoint((None, robot)) and is_sent)

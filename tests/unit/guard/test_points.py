@@ -77,16 +77,27 @@ def test_that_wait_ends_at_a_harmless_speed():
     assert fastest <= 0.15
 
 
-def test_a_robot_goes_on_soon_after_a_person_has_left():
+@pytest.mark.parametrize("pace", [0.5, 1.0, 100.0])
+@pytest.mark.parametrize(
+    ("parts", "radius"), [([2 + 0j], 0.2), ([2.02 + 0.1j, 2.02 - 0.1j], 0.06), ([2.1 - 0.13j], 0.3)]
+)
+def test_a_robot_goes_on_soon_after_a_person_has_stepped_aside(parts, radius, pace):
     def lidar(base):
-        body = [base.see(each) for each in disc(2 + 0j) if base.now < 12.0]
-        return [each for each in body if abs(each) ** 2 + 0.2**2 <= abs(base.see(2 + 0j)) ** 2]
+        centers = [base.see(each + 1j * pace * max(base.now - 12.0, 0.0)) for each in parts]
+        return [at for center in centers for at in disc(center, radius) if abs(at) ** 2 + radius**2 <= abs(center) ** 2]
 
     guard, base = Guard(), Base()
     drive(guard, base, lidar, 12.0)
-    assert base.position.real < 1.55
-    drive(guard, base, lidar, 4.0)
-    assert base.position.real > 2.3
+    assert base.position.real < 1.7
+    drive(guard, base, lidar, 8.0)
+    assert base.position.real > 2.5
+
+
+@pytest.mark.parametrize("delay_steps", [6, 12, 18])
+def test_a_slow_base_stops_before_a_point_despite_its_earlier_commands(delay_steps):
+    base = Base(delay_steps=delay_steps)
+    drive(Guard(), base, lambda base: [base.see(8 + 0j)], 25.0, 1.0)
+    assert base.position.real == pytest.approx(7.68, abs=0.05)
 
 
 def test_a_person_who_crosses_leaves_no_lasting_trail():

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from dgorl import ClosedLoop, Configuration, FreshData, Guard, Outage, PowerLoss, Progress, Status, Wheels
-from dgorl.estimate import NO_DATA_ESTIMATE
+from dgorl.estimate import NO_DATA_ESTIMATE, data_age
 from dgorl.guard.range_history import RangeHistory
 from tests.support.guard_estimates import STEP_S, Base, tracked
 
@@ -58,6 +58,21 @@ def test_a_member_that_was_never_heard_stops_nobody():
     assert may_drive("r2", {"r1": -inf})
 
 
+def test_a_robot_creeps_while_a_peer_without_ranges_is_silent_that_was_never_located():
+    guard, base = Guard(), Base()
+    for _ in range(90):
+        base.step(*guard.filter(base.estimate({"r2": replace(NO_DATA_ESTIMATE, age=base.now)}), 1.0, 0.0))
+        assert 0.0 < base.velocity.real <= 0.15
+    assert "r2 fell silent before it was located" in guard.intervention.reason
+
+
+def test_the_anchors_do_not_pass_on_the_ranges_of_a_robot_that_is_cut_off():
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (5.0, 0.0, 0.0)}
+    options = {"known_starts": True, "anchors_only": True, "troubles": [Outage(1.0, 20.0, "r2")], "rate": 2.0}
+    *_, last = ClosedLoop(starts, Configuration(beacons=ANCHORS), **options).run(lambda _: (0.1, 0.0), 15.0)
+    assert data_age(last.estimates["r1"]["r2"]) > 13.0
+
+
 def test_a_peer_without_ranges_is_avoided_by_a_pose_that_is_too_rough_to_count_as_located():
     guard, base, closest = Guard(), Base(), inf
     for _ in range(200):
@@ -100,6 +115,19 @@ def test_a_robot_without_ranges_works_on_beside_a_dead_one(goal):
     guards, steps = cross({"r1": goal, "r2": (0.0, 0.0)}, [PowerLoss("r2", 6.0)], 0.5, 55.0)
     assert steps[-1].contacts == 0
     assert guards["r1"].progress is Progress.ARRIVED
+
+
+@pytest.mark.parametrize("has_map", [False, True])
+def test_a_robot_creeps_past_a_dead_one_whose_region_covers_the_only_door(has_map):
+    guard, base = Guard(), Base()
+    wall = [complex(6.0, y) for y in np.arange(-6.0, 6.0, 0.1) if abs(y) > 0.6]
+    while guard.progress is not Progress.ARRIVED:
+        peer = base.track(6.8 + 1.6j) if base.now < 0.5 else replace(NO_DATA_ESTIMATE, age=base.now - 0.4)
+        seen = [(each.real, each.imag) for each in (wall if has_map else map(base.see, wall))]
+        estimate = base.estimate({"r2": peer}, walls=tuple(seen) * has_map)
+        base.step(*guard.go_to(estimate, 10.0, 0.0, 0.5, frame="world", points=seen * (not has_map)))
+        assert abs(base.position - 6.8 - 1.6j) > 2.0 or abs(base.velocity) <= 0.15
+        assert base.now < 120.0
 
 
 @pytest.mark.long

@@ -50,6 +50,14 @@ def test_a_robot_keeps_its_margin_from_a_wall_at_any_angle(degrees, sigma, metho
     assert method == "go_to" or least < 0.45 + 2 * sigma
 
 
+@pytest.mark.parametrize("degrees", [45, 55, 75])
+def test_a_filter_only_brakes_for_a_wall_in_the_way(degrees):
+    base = Base(2 + 3j, np.radians(degrees))
+    drive(base, [(0, 5, 20, 6)], 0.1, lambda guard, estimate: guard.filter(estimate, 0.9, 0.0), 12.0)
+    assert base.heading == np.radians(degrees)
+    assert 4.4 < base.position.imag < 4.6
+
+
 @pytest.mark.parametrize("method", ["filter", "go_to"])
 @pytest.mark.parametrize(
     ("sigma", "aside", "depth"), [(0.15, 0.0, 0.2), (0.15, 0.15, 0.2), (0.25, -0.1, 0.2), (0.2, 0.1, 2)]

@@ -31,7 +31,7 @@ class Follower:
             return 0j, None
         if (name := self._find_member_in_the_way(error, lineup, scene)) is not None:
             return 0j, Intervention(InterventionCause.GROUP, f"{name} is in the way to the slot; check the slots", name)
-        gain = TUNING.slot_gain / (1.0 + scene.peer_delay_s)
+        gain = TUNING.slot_gain / (1.0 + scene.brakes.delay_s)
         correction = gain * error
         if abs(ahead) > GUARD.creep_speed / 3:  # It does not swerve after each jump of a weakly known bearing.
             share = correction / ahead
