@@ -1,4 +1,4 @@
-"""Compare no radios, one lidar, and 4, 8 and 16 anchors on your Nav2 map, and say how many to buy and where.
+"""Compare 4, 8 and 16 anchors with setups without any on your Nav2 map, and say how many to buy and where.
 
 Examples:
   dgorl plan --floor office --walls heavy
