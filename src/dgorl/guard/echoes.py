@@ -37,7 +37,7 @@ _STANDING = 0.005
 _CELL = np.dtype(
     [("place", complex), ("seen_s", float), ("stamp", float), ("travel_m", float), ("held_s", float), ("kept_s", float)]
 )
-"""A cell's center, the total time of its echoes, and the robot's time and travel at the last one. From then on, the
+"""A cell's center, for how long it has had echoes, and the robot's time and travel at the last one. From then on, the
 cell stops the robot for ``held_s``, and slows it until ``kept_s``.
 """
 
@@ -61,7 +61,8 @@ class Echoes:
     def __init__(self) -> None:
         self._cells = np.empty(0, _CELL)
         self._view = np.full(_VIEW_SECTORS, inf)
-        """The distance of the nearest echo in each direction since the robot has stopped. It sees beyond that."""
+        """The distance of the nearest steady echo in each direction since ``_moved_at``. The robot sees beyond that."""
+        self._moved_at = -inf
 
     def take(
         self,
@@ -82,7 +83,7 @@ class Echoes:
         followed = [name for name, peer in estimate.peers.items() if peer.status in _LOCATED]
         is_sharp = np.abs(near * estimate.twist[2]) * TUNING.cycle_s < TUNING.largest_smear_m
         self._remember(near[is_sharp & ~_is_on_peers(near, estimate, followed, radius)], trail, radius, elapsed_s)
-        self._update_view(near, estimate)
+        self._update_view(estimate, trail)
         held, fading = self._recall(trail)
         margin_m = radius + TUNING.pose_margin_m
         found = []
@@ -104,21 +105,27 @@ class Echoes:
         new = np.empty(len(places), _CELL)
         new["place"] = places
         new["seen_s"] = elapsed_s
-        new["seen_s"][indices[is_seen]] += old["seen_s"][is_seen]
+        goes_on = is_seen & (trail.now - old["stamp"] < TUNING.steady_echo_s)
+        new["seen_s"][indices[goes_on]] += old["seen_s"][goes_on]
         new["stamp"] = trail.now
         new["travel_m"] = trail.travel_m
         # A thing that stood still and vanishes close by is probably in a blind zone.
         is_near = np.abs(places - trail.position) < radius + TUNING.blind_zone_m
         is_steady = new["seen_s"] >= TUNING.steady_echo_s
         new["held_s"] = np.where(is_near & is_steady, TUNING.longest_wait_s, TUNING.echo_memory_s)
+        np.maximum.at(new["held_s"], indices[is_seen], old["held_s"][is_seen])
         new["kept_s"] = new["held_s"] + TUNING.patience_s
         self._cells = np.concatenate([old[~is_seen], new])
 
-    def _update_view(self, positions: Vectors, estimate: Estimate) -> None:
+    def _update_view(self, estimate: Estimate, trail: Trail) -> None:
         if max(map(abs, estimate.twist)) > _STANDING:
             self._view[:] = inf
-        else:
-            np.minimum.at(self._view, _find_sectors(positions, _VIEW_SECTORS), np.abs(positions))
+            self._moved_at = trail.now
+            return
+        cells = self._cells
+        steady = cells["place"][(cells["stamp"] == trail.now) & (cells["seen_s"] >= TUNING.steady_echo_s)]
+        positions = (steady - trail.position) / trail.heading
+        np.minimum.at(self._view, _find_sectors(positions, _VIEW_SECTORS), np.abs(positions))
 
     def _recall(self, trail: Trail) -> tuple[Vectors, Vectors]:
         """Return the remembered points that stop the robot, and the fading ones that slow it. Forget the others."""
@@ -128,7 +135,8 @@ class Echoes:
         held_s = cells["held_s"]
         sectors = (_find_sectors(positions, _VIEW_SECTORS)[:, None] + _NEIGHBORS) % _VIEW_SECTORS
         is_in_view = np.abs(positions) > self._view[sectors].min(axis=1) - 2 * _CELL_M
-        has_left = is_in_view & (unseen_s > 0)
+        has_passed = (cells["stamp"] > self._moved_at) & (held_s < TUNING.longest_wait_s)
+        has_left = (is_in_view | has_passed) & (unseen_s > 0)
         cells["kept_s"][has_left] = TUNING.steady_echo_s
         positions[has_left] *= 1 - _CELL_M / (np.abs(positions[has_left]) + _CELL_M)  # The robot keeps its view.
         is_kept = unseen_s < cells["kept_s"]

@@ -67,6 +67,16 @@ def test_a_robot_waits_before_what_has_entered_its_blind_zone(nearest, speed):
     assert guard.intervention.cause == "point"
 
 
+def test_a_stray_echo_does_not_clear_a_post_in_the_blind_zone():
+    def camera(base):
+        post = [each for each in [base.see(3 + 0j)] if abs(each) > 0.5]
+        return post + [0.3 + 0j] * (15.0 < base.now < 15.4)
+
+    base = Base()
+    drive(Guard(), base, camera, 30.0)
+    assert 2.6 < base.position.real < 2.75
+
+
 def test_that_wait_ends_at_a_harmless_speed():
     guard, base, fastest = Guard(), Base(), 0.0
     drive(guard, base, lambda base: [each for each in map(base.see, CRATE) if base.position.real < 2.5], 20.0)
