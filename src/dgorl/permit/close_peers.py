@@ -64,6 +64,7 @@ class ClosePeers:
     """Follows the ranges of one robot. Each peer stops it at most twice while it stays close."""
 
     def __init__(self, robot: str, settings: PermitSettings) -> None:
+        self._robot = robot
         self._settings = settings
         configuration = settings.configuration
         reaction_s = configuration.period + _TUNING.range_delay_s  # Only the next update stops the robot.
@@ -93,7 +94,7 @@ class ClosePeers:
         """Take the estimate of an update at ``now`` seconds."""
         peers = self._peers
         peers.take(estimate)
-        self._has_lost_team = bool(find_lost_peers(estimate.robot, peers.records.values()))
+        self._has_lost_team = bool(find_lost_peers(self._robot, peers.records.values()))
         recent = self._encounters.items()
         self._encounters = {name: each for name, each in recent if 0 <= now - each.seen_at <= _TUNING.hold_s}
         period = self._settings.configuration.period
