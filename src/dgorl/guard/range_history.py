@@ -38,6 +38,7 @@ class RangeHistory:
         """The same upper bound, which a few ranges that are far too short do not lower."""
         self.absurd_at = -inf
         """The time of the last range that was far above that."""
+        self._absurd: deque[float] = deque(maxlen=TUNING.agreeing_ranges)
 
     @property
     def present_distance(self) -> float:
@@ -66,11 +67,12 @@ class RangeHistory:
         count = 0
         for index, (age, distance) in enumerate(fresh.ranges):
             if now - age > since and self.is_absurd(distance - TUNING.carrying_speed * (now - age - since)):
-                self.absurd_at = now - age
+                self._take_absurd(distance, now - age)
             elif now - age > since and isfinite(distance):
                 if now - age - self.stamp > TUNING.silence_s:
                     self._last.clear()
                 self._last.append(distance)
+                self._absurd.clear()
                 if self.blockage is not None:
                     self.blockage.add(fresh.antennas[index] if index < len(fresh.antennas) else 0, distance)
                 self.stamp = now - age
@@ -95,3 +97,13 @@ class RangeHistory:
         self._farthest = max(median, fallen)
         self.distance = max(min(median, newest) - self._excess, 0.0)
         return max(min(max(total / count, lowest), median + noise) - self._excess, 0.0)
+
+    def _take_absurd(self, distance: float, stamp: float) -> None:
+        """Believe ranges that agree on a distance nearby, because one of the robots may have been put down there."""
+        self.absurd_at = stamp
+        self._absurd.append(distance)
+        agree = (
+            len(self._absurd) == TUNING.agreeing_ranges and max(self._absurd) - min(self._absurd) < 2 * TUNING.lost_m
+        )
+        if agree and distance < self._farthest + TUNING.out_of_reach_m:
+            self._farthest = distance

@@ -110,7 +110,8 @@ class GuardTuning:
     largest_excess_m: float = 0.8
     """The excess of a reflection fades with this time constant, and is at most this long."""
     largest_jump_m: float = 3.0
-    """No obstacle lengthens a range by this much at once, so such a range is ignored."""
+    agreeing_ranges: int = 5
+    """No obstacle lengthens a range by this much at once. Such ranges count only if this many agree."""
     carrying_speed: float = 3.0
     """Nobody carries a robot faster, in m/s."""
 

@@ -174,7 +174,7 @@ def test_absurd_ranges_do_not_remove_a_peer(least, most):
     [
         [20.0] * 10 + [0.3] * 4 + [20.0] * 80,
         [2.0 + 0.2 * k for k in range(90)] + [20.0] * 80,
-        [12.0] * 9 + [20.0] * 600,
+        [12.0] * 9 + [20.0] * 150,
     ],
     ids=["after short outliers", "carried away", "after a jump"],
 )
