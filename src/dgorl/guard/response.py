@@ -3,9 +3,10 @@
 from bisect import bisect_right
 from math import copysign, exp, hypot, inf
 
-from dgorl.estimate import Estimate
+from dgorl.estimate import Estimate, Status
 from dgorl.guard.trail import Twist
 from dgorl.guard.tuning import TUNING
+from dgorl.measurements import WORLD
 
 _DELAYS = [tenths / 10 for tenths in range(21)]
 """The delays in seconds that are compared."""
@@ -217,6 +218,8 @@ class Response:
             self.latency.take_odometry(stamp, velocity, acceleration)
         commanded = self.latency.command_at(stamp - self.latency.seconds)
         along = commanded.real if not commanded.imag else abs(commanded)
+        if estimate.stalled and not _is_sure_of_stall(estimate):
+            return
         if self._traction.is_held(abs(commanded), abs(velocity), elapsed_s, is_stalled=estimate.stalled):
             self._explain_hold(commanded, self.forward if along > 0 else self.backward)
         if estimate.stalled:
@@ -280,3 +283,9 @@ class Response:
         """Note what the base gets. The turn rate is None if it does not pass through the guard."""
         self._knows_turns = turn_rate is not None
         self.latency.note_command(self._now, velocity, turn_rate or 0.0)
+
+
+def _is_sure_of_stall(estimate: Estimate) -> bool:
+    """Return whether a stall explains all ranges. Without a world, a peer that was carried can feign one."""
+    has_world = estimate.team_pose is not None and estimate.team_pose.frame == WORLD
+    return has_world or all(peer.status is Status.TRACKED for peer in estimate.peers.values())
