@@ -7,8 +7,9 @@ robot creeps past it without a stop. It also creeps where a peer may be that fel
 Without ranges to its peers, a robot stops if it loses its team, and creeps where such a peer may have stopped.
 """
 
+from cmath import phase, rect
 from dataclasses import dataclass
-from math import dist, hypot, inf, pi
+from math import hypot, inf, pi
 
 from dgorl import se2
 from dgorl.body_settings import body_of
@@ -103,7 +104,7 @@ class ClosePeers:
         self._unplaced = set()
         for name, record in peers.records.items():
             peer = estimate.peers.get(name)
-            if self._find_room_before_lost(record, estimate) < self._brakes.distance(speed):
+            if self._may_meet_lost(record, estimate, self._brakes.distance(speed)):
                 self._unplaced.add(name)
             if peer is None or name in self._settings.configuration.beacons or _is_explained(peer):
                 continue
@@ -114,19 +115,20 @@ class ClosePeers:
                 if ring is not None and ring.room < self._brakes.distance(speed):
                     self._unplaced.add(name)
 
-    def _find_room_before_lost(self, record: PeerRecord, estimate: Estimate) -> float:
-        """Return how many meters the robot is from the region in which a peer without its team has stopped."""
+    def _may_meet_lost(self, record: PeerRecord, estimate: Estimate, braking_m: float) -> bool:
+        """Return whether its braking distance reaches the region in which a peer without its team has stopped."""
         if not record.has_lost_team:
-            return inf
+            return False
         if (sighting := record.sighting) is None:
-            return 0.0 if record.name in find_unranged(self._peers.records.values()) else inf
+            return record.name in find_unranged(self._peers.records.values())
         own = estimate.team_pose
         own_then = sighting.estimate.team_pose
         if own is None or own_then is None or sighting.peer.pose is None:
-            return inf
-        distance = dist(own.pose[:2], se2.compose(own_then.pose, sighting.peer.pose)[:2])
-        travel_m = find_stopping_travel(record, GUARD.silence_s + self._brakes.reaction_s)
-        return distance - record.contact - GUARD.range_margin_m - travel_m
+            return False
+        place = complex(*se2.between(own.pose, se2.compose(own_then.pose, sighting.peer.pose))[:2])
+        ahead = rect(braking_m, phase(complex(*estimate.twist[:2])))
+        travel_m = find_stopping_travel(record, GUARD.silence_s + self._settings.configuration.period)
+        return min(abs(place), abs(place - ahead)) < record.contact + 2 * _TUNING.gap_m + travel_m
 
     def _take_range(self, record: PeerRecord, peer: PeerEstimate, first: _Encounter, estimate: Estimate) -> None:
         now = first.seen_at
