@@ -119,16 +119,16 @@ class ClosePeers:
         """Return whether its braking distance reaches the region in which a peer without its team has stopped."""
         if not record.has_lost_team:
             return False
-        if (sighting := record.sighting) is None:
-            return record.name in find_unranged(self._peers.records.values())
+        sighting = record.sighting
         own = estimate.team_pose
-        own_then = sighting.estimate.team_pose
-        if own is None or own_then is None or sighting.peer.pose is None:
-            return False
+        own_then = None if sighting is None else sighting.estimate.team_pose
+        if own is None or own_then is None or sighting is None or sighting.peer.pose is None:
+            return record.name in find_unranged(self._peers.records.values())
         place = complex(*se2.between(own.pose, se2.compose(own_then.pose, sighting.peer.pose))[:2])
-        ahead = rect(braking_m, phase(complex(*estimate.twist[:2])))
+        place *= rect(1.0, -phase(complex(*estimate.twist[:2])))  # The robot now drives along the real axis.
+        nearest_m = min(max(place.real, 0.0), braking_m)
         travel_m = find_stopping_travel(record, GUARD.silence_s + self._settings.configuration.period)
-        return min(abs(place), abs(place - ahead)) < record.contact + 2 * _TUNING.gap_m + travel_m
+        return abs(place - nearest_m) < record.contact + 2 * _TUNING.gap_m + travel_m
 
     def _take_range(self, record: PeerRecord, peer: PeerEstimate, first: _Encounter, estimate: Estimate) -> None:
         now = first.seen_at

@@ -9,6 +9,8 @@ import pytest
 from dgorl import ClosedLoop, Configuration, FreshData, Guard, Outage, PowerLoss, Progress, Status, Wheels
 from dgorl.estimate import NO_DATA_ESTIMATE, data_age
 from dgorl.guard.range_history import RangeHistory
+from dgorl.permit.close_peers import ClosePeers
+from dgorl.permit.settings import PermitSettings
 from tests.support.guard_estimates import STEP_S, Base, tracked
 
 ANCHORS = {f"a{k}": at for k, at in enumerate([(-4.0, -7.0), (14.0, -7.0), (14.0, 7.0), (-4.0, 7.0)])}
@@ -143,6 +145,19 @@ def test_the_permit_alone_stops_a_robot_without_its_team_and_slows_the_others_wh
     assert steps[80].commands["r1"][0] == 0.5
     assert {step.commands["r1"][0] for step in steps[60:330] if step.closest < 2.0} == {0.15}
     assert steps[-1].estimates["r2"].permit.may_drive
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("knows_place", "names"), [(True, ()), (False, ("r2",))])
+def test_the_permit_creeps_everywhere_if_it_cannot_place_a_peer_without_its_team(knows_place, names):
+    site = Configuration(beacons=ANCHORS)
+    starts = {"r1": (0.0, 0.0, 0.0), "r2": (12.0, 0.0, pi)}
+    loop = ClosedLoop(starts, site, known_starts=True, anchors_only=True, troubles=[Outage(4.0, 30.0)])
+    peers = ClosePeers("r1", PermitSettings(site))
+    for step in loop.run(lambda _: (0.0, 0.0), 10.0):
+        own = step.estimates["r1"]
+        peers.take(own.stamp, own if knows_place or own.stamp > 7.0 else replace(own, team_pose=None))
+    assert peers.names == names
 
 
 @pytest.mark.long
